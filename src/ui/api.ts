@@ -19,6 +19,11 @@ export class ApiError extends Error {
     this.code = code;
   }
 
+  /** The server has understood the request, and rejects it. */
+  get isRejection(): boolean {
+    return this.status >= 400 && this.status < 500;
+  }
+
   get isDisconnected(): boolean {
     return this.status === 0 || this.status === 502;
   }

@@ -2,11 +2,11 @@
 
 import type { JSX } from "preact";
 import { useEffect, useRef, useState } from "preact/hooks";
-import { problemOfText } from "../base/problem.ts";
 import { call } from "./api.ts";
-import { type Cluster, parseLink } from "./cluster.ts";
+import { type Cluster, keyOfLink, parseLink } from "./cluster.ts";
+import { FreshnessFrame } from "./components/freshness-frame.tsx";
 import { Icon, type IconName } from "./components/icon.tsx";
-import { Empty, Loaded, Notice, Page } from "./components/layout.tsx";
+import { Hint, Loaded, Page } from "./components/layout.tsx";
 import { usePoll, useRoute } from "./live.ts";
 import { sentence } from "./model/text.ts";
 import { Images } from "./views/images.tsx";
@@ -49,19 +49,11 @@ const infrastructure: readonly Entry[] = [
 const parents: Readonly<Record<string, string>> = { projects: "", terminal: "services" };
 
 export function App({ loginProblem }: { loginProblem: string | null }): JSX.Element {
-  const { section, name } = parseLink(useHash());
+  const hash = useHash();
+  const { section, name } = parseLink(hash);
   const caller = useRoute("GET /argosy/v1/whoami", 5000);
   const isLoggedOut = caller.error?.status === 401;
-  const key = isLoggedOut ? null : "cluster";
-  const status = usePoll(key, 2000, async (signal) => ({
-    document: await call("GET /argosy/v1/status", { signal }),
-    at: new Date(),
-  }));
-  const services = usePoll(
-    key,
-    2000,
-    async (signal) => (await call("GET /argosy/v1/services", { signal })).services,
-  );
+  const status = useRoute(isLoggedOut ? null : "GET /argosy/v1/status", 2000);
   const main = useRef<HTMLElement>(null);
   // Keyboard and screen reader users continue in the new view. The key tree keeps its focus.
   const place = `${section}/${section === "keys" ? "" : name}`;
@@ -75,8 +67,7 @@ export function App({ loginProblem }: { loginProblem: string | null }): JSX.Elem
 
   if (isLoggedOut) return <LoggedOut problem={loginProblem ?? caller.error!.message} />;
   const mayOperate = caller.data !== undefined && caller.data.role !== "viewer";
-  const data = caller.data &&
-    status.data && { caller: caller.data, mayOperate, status: status.data.document, services };
+  const data = caller.data && status.data && { caller: caller.data, mayOperate, status: status.data };
   return (
     <div class="app">
       <header class="sidebar">
@@ -98,22 +89,11 @@ export function App({ loginProblem }: { loginProblem: string | null }): JSX.Elem
         </div>
       </header>
       <main ref={main} tabIndex={-1}>
-        {status.error && status.data && (
-          <Notice
-            tone="bad"
-            title={
-              status.error.isDisconnected
-                ? "Disconnected. Trying to reconnect."
-                : "The status cannot be updated."
-            }
-          >
-            This page shows the cluster as of {status.data.at.toLocaleTimeString()}.{" "}
-            {sentence(problemOfText(status.error.message).problem)}
-          </Notice>
-        )}
-        <Loaded live={{ data, error: caller.error ?? status.error }} quiet>
-          {(cluster) => <View key={place} section={section} name={name} cluster={cluster} />}
-        </Loaded>
+        <FreshnessFrame status={status}>
+          <Loaded live={{ data, error: caller.error ?? status.error }}>
+            {(frame) => <WithServices frame={frame} place={place} hash={hash} />}
+          </Loaded>
+        </FreshnessFrame>
       </main>
     </div>
   );
@@ -140,15 +120,24 @@ function Menu({ section, mayOperate }: { section: string; mayOperate: boolean })
   );
 }
 
-function View({
-  section,
-  name,
-  cluster,
-}: {
-  section: string;
-  name: string | null;
-  cluster: Cluster;
-}): JSX.Element {
+interface FrameProps {
+  readonly frame: Omit<Cluster, "services">;
+  readonly place: string;
+  readonly hash: string;
+}
+
+/** The list of services outlasts a change of view. */
+function WithServices({ frame, place, hash }: FrameProps): JSX.Element {
+  const services = usePoll(
+    "services",
+    2000,
+    async (signal) => (await call("GET /argosy/v1/services", { signal })).services,
+  );
+  return <View key={place} hash={hash} cluster={{ ...frame, services }} />;
+}
+
+function View({ hash, cluster }: { hash: string; cluster: Cluster }): JSX.Element {
+  const { section, name } = parseLink(hash);
   switch (section) {
     case "":
       return <Overview {...cluster} />;
@@ -179,11 +168,11 @@ function View({
     case "network":
       return <Network {...cluster} />;
     case "keys":
-      return <Keys caller={cluster.caller} selected={name} />;
+      return <Keys {...cluster} selected={keyOfLink(hash)} />;
     default:
       return (
         <Page title="Not found">
-          <Empty title="This page does not exist">Choose a section in the menu.</Empty>
+          <Hint title="This page does not exist">Choose a section in the menu.</Hint>
         </Page>
       );
   }

@@ -4,6 +4,7 @@ import type { Caller } from "../api/dashboard.ts";
 import type { ServiceSummary } from "../apps/services/core/views.ts";
 import type { AgentStatus } from "../status/document.ts";
 import type { Live } from "./live.ts";
+import { bytesOf } from "./model/keys.ts";
 
 export interface Cluster {
   readonly caller: Caller;
@@ -23,8 +24,7 @@ export type Section =
   | "units"
   | "logs"
   | "machines"
-  | "network"
-  | "keys";
+  | "network";
 
 export function linkTo(section: Section, name?: string): string {
   return name === undefined ? `#/${section}` : `#/${section}/${encodeURIComponent(name)}`;
@@ -38,4 +38,19 @@ export function parseLink(hash: string): { section: string; name: string | null 
   } catch {
     return { section, name: name ?? null };
   }
+}
+
+/** Escapes each byte of the key, as a browser does with the text of a typed link. */
+export function linkToKey(bytes: string): string {
+  const escaped = (byte: string): string => `%${byte.charCodeAt(0).toString(16).padStart(2, "0")}`;
+  return `#/keys/${bytes.replace(/[^\w/.-]/g, escaped)}`;
+}
+
+/** The inverse of `linkToKey`. Null if the link names no key. */
+export function keyOfLink(hash: string): string | null {
+  const escaped = /^#\/keys\/(.+)$/s.exec(hash)?.[1];
+  if (escaped === undefined) return null;
+  return bytesOf(escaped).replace(/%([\da-f]{2})/gi, (_, hex: string) =>
+    String.fromCharCode(Number.parseInt(hex, 16)),
+  );
 }

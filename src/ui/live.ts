@@ -2,17 +2,33 @@
 import { useEffect, useRef, useState } from "preact/hooks";
 import type { Api } from "../agent/routes.ts";
 import { ApiError, asApiError, type CallArguments, call, type Key } from "./api.ts";
+import { noLeaderText, useHasLeader, useOutdatedReport } from "./freshness.ts";
 
 export interface Live<Data> {
   /** The last result, which an error does not remove. */
   readonly data?: Data | undefined;
+  /** When `data` was loaded. */
+  readonly at?: number | undefined;
   readonly error?: ApiError | undefined;
 }
+
+interface PollOptions {
+  /** The connected server responds by itself. Any other request would wait for a leader, and hold one of the browser's six connections. */
+  readonly isLocal?: boolean;
+}
+
+const noLeader = new ApiError(noLeaderText, 503);
+const slowResponse = new ApiError("The server responds slowly.", 504);
+/** Data counts as outdated once its update is this late. */
+const lateMs = 6000;
+/** After a pause of the tab, it is late at once. This keeps the notice from flashing. */
+const lateMsMin = 1000;
 
 const requestMsMax = 15_000;
 /** A large cluster is polled less often, so that the page takes at most about this share of a server's time. */
 const loadShare = 0.1;
 const pauseMsMax = 10_000;
+const retryMs = 2000;
 const refreshEvent = "argosy-refresh";
 
 /** Makes everything on the page load again now. */
@@ -29,41 +45,55 @@ export function usePoll<Data>(
   key: string | null,
   periodMs: number,
   load: (signal: AbortSignal, previous: Data | undefined) => Promise<Data>,
+  { isLocal = false }: PollOptions = {},
 ): Live<Data> {
+  const isBlocked = !useHasLeader() && !isLocal && key !== null;
   const [state, setState] = useState<Live<Data> & { key: string | null }>({ key });
   const latest = useRef(load);
   latest.current = load;
+  const known: Live<Data> = state.key === key ? state : {};
   useEffect(() => {
     if (key === null) return;
+    if (isBlocked) return setState({ ...known, key, error: noLeader });
     const ended = new AbortController();
     const { signal } = ended;
     let wake = Promise.withResolvers<void>();
     addEventListener(refreshEvent, () => wake.resolve(), { signal });
     document.addEventListener("visibilitychange", () => wake.resolve(), { signal });
     void (async () => {
-      let data: Data | undefined;
+      let { data, at, error } = known;
+      let pauseMs = periodMs;
       while (!signal.aborted) {
         wake = Promise.withResolvers();
         const start = performance.now();
-        let error: ApiError | undefined;
+        const markLate = (): void => {
+          if (!signal.aborted && at !== undefined) setState({ key, data, at, error: error ?? slowResponse });
+        };
+        const late = setTimeout(markLate, Math.max(lateMsMin, (at ?? 0) + pauseMs + lateMs - Date.now()));
         try {
           data = await latest.current(AbortSignal.any([signal, AbortSignal.timeout(requestMsMax)]), data);
+          at = Date.now();
+          error = undefined;
         } catch (thrown) {
           error = asApiError(thrown);
         }
+        clearTimeout(late);
         if (signal.aborted) return;
-        setState({ key, data, error });
-        const pauseMs = Math.max(
-          periodMs,
-          error ? 0 : Math.min(pauseMsMax, (performance.now() - start) / loadShare),
-        );
+        setState({ key, data, at, error });
+        pauseMs = error ? Math.min(periodMs, retryMs) : pauseAfter(performance.now() - start, periodMs);
         await Promise.race([wake.promise, sleep(pauseMs)]);
         if (document.hidden) await wake.promise;
       }
     })();
     return () => ended.abort();
-  }, [key, periodMs]);
-  return state.key === key ? state : {};
+  }, [key, periodMs, isBlocked]);
+  useOutdatedReport(known.at, known.error);
+  return known;
+}
+
+/** The time until a load that took `tookMs` is repeated. */
+export function pauseAfter(tookMs: number, periodMs: number): number {
+  return Math.max(periodMs, Math.min(pauseMsMax, tookMs / loadShare));
 }
 
 /** Polls one route. Another input starts over; a null route loads nothing. */
@@ -102,7 +132,7 @@ export function useStream(
           .current(signal, () => setError(null))
           .then(() => new ApiError("The stream ended.", 0), asApiError);
         if (!signal.aborted) setError(problem);
-        await sleep(2000);
+        await sleep(retryMs);
       }
     })();
     return () => ended.abort();

@@ -103,7 +103,7 @@ export async function changeKey(key: string, seen: KeyValue | null, value: strin
   if (!succeeded)
     throw new ApiError(
       seen
-        ? "Another client changed this key in the meantime. Nothing was written."
+        ? "Another client changed this key in the meantime. Nothing was written. Cancel to see its change."
         : "This key already exists.",
       409,
     );
@@ -128,35 +128,65 @@ export interface Change {
 
 interface WatchMessage {
   readonly result?: {
+    header?: { revision?: string };
+    watch_id?: string;
+    created?: boolean;
     events?: { type?: string; kv: WireKeyValue }[];
     canceled?: boolean;
     cancel_reason?: string;
+    compact_revision?: string;
   };
   readonly error?: { message: string };
 }
 
-/** The changes below the prefixes from now on, in the groups in which they arrive. */
-export async function* watchKeys(prefixes: readonly string[], signal: AbortSignal): AsyncGenerator<Change[]> {
-  // Events carry values, so the secrets are left out.
-  const allButSecrets = [
-    { ...interval(""), range_end: btoa(secretPrefix) },
-    interval("", prefixEnd(secretPrefix)),
-  ];
-  const intervals = prefixes.flatMap((prefix) => (prefix === "" ? allButSecrets : [interval(prefix)]));
-  const body = intervals.map((each) => JSON.stringify({ create_request: each })).join("\n");
-  for await (const messages of records<WatchMessage>("/v3/watch", { body, signal })) {
-    const failed = messages.find(({ result, error }) => error ?? result?.canceled);
-    if (failed)
-      throw new ApiError(
-        failed.error?.message ?? failed.result?.cancel_reason ?? "The watch was cancelled.",
-        503,
-      );
-    yield messages
-      .flatMap(({ result }) => result?.events ?? [])
-      .map(({ type, kv }) => ({
-        key: atob(kv.key!),
-        revision: Number(kv.mod_revision),
-        kind: type === "DELETE" ? "deleted" : kv.version === "1" ? "created" : "changed",
-      }));
+/** Follows the changes below some prefixes. Each connection continues where the previous one ended. */
+export class KeyWatch {
+  /** For each interval, the next revision. Undefined stands for the time of the connection. */
+  readonly #watched: { readonly interval: object; next: number | undefined }[];
+
+  constructor(prefixes: readonly string[], afterRevision: number) {
+    // Events carry values, so the secrets are left out.
+    const allButSecrets = [
+      { ...interval(""), range_end: btoa(secretPrefix) },
+      interval("", prefixEnd(secretPrefix)),
+    ];
+    this.#watched = prefixes
+      .flatMap((prefix) => (prefix === "" ? allButSecrets : [interval(prefix)]))
+      .map((each) => ({ interval: each, next: afterRevision + 1 }));
   }
+
+  /** Gives up the changes until the next connection. */
+  skipToPresent(): void {
+    for (const each of this.#watched) each.next = undefined;
+  }
+
+  /** Yields the changes in the groups in which they arrive, or `compacted` as its last value if the store no longer has them. */
+  async *connect(signal: AbortSignal): AsyncGenerator<Change[] | "compacted"> {
+    const body = this.#watched
+      .map(({ interval, next }) => JSON.stringify({ create_request: { ...interval, start_revision: next } }))
+      .join("\n");
+    for await (const messages of records<WatchMessage>("/v3/watch", { body, signal })) {
+      const changes: Change[] = [];
+      for (const { result = {}, error } of messages) {
+        if (Number(result.compact_revision) > 0) return yield "compacted";
+        if (error || result.canceled)
+          throw new ApiError(error?.message ?? result.cancel_reason ?? "The watch was cancelled.", 503);
+        changes.push(...(result.events ?? []).map(changeOf));
+      }
+      // Only now, because a failure above discards the group.
+      for (const { result = {} } of messages) {
+        const watched = this.#watched[Number(result.watch_id ?? 0)]!;
+        const last = result.events?.at(-1);
+        if (last) watched.next = Number(last.kv.mod_revision) + 1;
+        else if (result.created) watched.next ??= Number(result.header?.revision) + 1;
+      }
+      yield changes;
+    }
+  }
+}
+
+function changeOf({ type, kv }: { type?: string; kv: WireKeyValue }): Change {
+  const change = { key: atob(kv.key!), revision: Number(kv.mod_revision) };
+  if (type === "DELETE") return { ...change, kind: "deleted" };
+  return { ...change, kind: kv.version === "1" ? "created" : "changed" };
 }

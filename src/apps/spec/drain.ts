@@ -12,3 +12,7 @@ export interface HostDrain {
   readonly moving: readonly { readonly unit: string; readonly waitsFor?: string }[];
   readonly stays: readonly { readonly unit: string; readonly reason: string }[];
 }
+
+/** For the command and the dashboard. */
+export const undrainEffect =
+  "Services with unevenly spread replicas move some back to it; volumes stay where they are.";

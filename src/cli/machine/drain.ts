@@ -2,6 +2,7 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 import type { HostDrain } from "../../apps/spec/drain.ts";
+import { undrainEffect } from "../../apps/spec/drain.ts";
 import type { VolumeMove } from "../../apps/volumes/core/views.ts";
 import { messageOf } from "../../base/errors.ts";
 import { escaping } from "../../base/printable.ts";
@@ -147,7 +148,7 @@ async function setDraining(
       return `${machine} is listed as faulty, and returns as soon as its checks pass; see agent status`;
     if (status.hosts?.some(({ machineId, state }) => machineId === id && state === "down"))
       return `${machine} is down, and accepts units again when it returns`;
-    return `${machine} accepts units again. Services with unevenly spread replicas move some back to it; volumes stay where they are.`;
+    return `${machine} accepts units again. ${undrainEffect}`;
   });
   return { code, results };
 }

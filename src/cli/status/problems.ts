@@ -1,20 +1,17 @@
 /** The first lines of the status: outages, planned work and problems. */
-import type { ClusterProblem, Overview } from "../../apps/alerts/core/views.ts";
+import { adviceOf, type ClusterProblem, isListed, type Overview } from "../../apps/alerts/core/views.ts";
 import { localTimeText } from "../../base/duration.ts";
 import type { AgentStatus } from "../../status/document.ts";
 
 const outagesMax = 5;
 
-export function problemLine({ message, advice, command }: ClusterProblem): string {
-  // A server of the previous release gives no advice.
-  return `${message}; ${advice ?? `run ${command}`}`;
+export function problemLine(problem: ClusterProblem): string {
+  return `${problem.message}; ${adviceOf(problem)}`;
 }
 
 /** The leader's list, after what this host knows and the leader does not. */
 export function problemLines(status: AgentStatus, found: readonly ClusterProblem[]): string[] {
-  const isListed = ({ kind, subject }: AgentStatus["findings"]["problems"][number]): boolean =>
-    found.some((each) => each.kind === kind && each.subject === (subject ?? each.subject));
-  const own = status.problems.filter((_text, index) => !isListed(status.findings.problems[index]!));
+  const own = status.problems.filter((_text, index) => !isListed(status.findings.problems[index]!, found));
   return [...own, ...found.map(problemLine)];
 }
 

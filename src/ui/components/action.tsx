@@ -1,12 +1,13 @@
 /** A button that changes the cluster after a confirmation. */
-import type { ComponentChildren, JSX } from "preact";
-import { useId, useLayoutEffect, useRef, useState } from "preact/hooks";
-import { dataLines } from "../../apps/services/core/data-text.ts";
-import type { DeployResponse, ServiceChange } from "../../apps/services/core/views.ts";
-import { asApiError } from "../api.ts";
-import { refreshAll } from "../live.ts";
+import type { ComponentChildren, JSX, RefObject } from "preact";
+import { useEffect, useId, useLayoutEffect, useRef, useState } from "preact/hooks";
+import type { DeployResponse } from "../../apps/services/core/views.ts";
+import { type ApiError, asApiError } from "../api.ts";
+import { noLeaderText, useHasLeader } from "../freshness.ts";
+import { type Live, refreshAll, sleep } from "../live.ts";
 import { sentence, visible } from "../model/text.ts";
 import { Notice } from "./layout.tsx";
+import { Plan } from "./plan.tsx";
 
 interface ActionProps {
   readonly label: string;
@@ -17,15 +18,23 @@ interface ActionProps {
   readonly disabled?: boolean;
   /** The consequences, and the form's fields. */
   readonly children: ComponentChildren;
-  /** If the response has changes to data or warnings, the dialog stays open to show them. */
+  /** A dry run. The dialog shows its plan before the change can be confirmed, and again after each input. */
+  readonly plan?: (form: FormData) => Promise<DeployResponse>;
+  /** If there was no dry run and the response has warnings, the dialog stays open to show them. */
   readonly run: (form: FormData) => Promise<unknown>;
 }
 
+/** Typing a number does not ask for a plan of each digit. */
+const typingMs = 150;
+
 export function Action(props: ActionProps): JSX.Element {
   const [isOpen, setOpen] = useState(false);
+  const button = useRef<HTMLButtonElement>(null);
+  useFocusKeptNear(button);
   return (
     <>
       <button
+        ref={button}
         type="button"
         class={props.look === "primary" ? "primary" : undefined}
         disabled={props.disabled}
@@ -38,82 +47,118 @@ export function Action(props: ActionProps): JSX.Element {
   );
 }
 
-function Confirmation({
-  label,
-  verb = label,
-  question,
-  look,
-  children,
-  run,
-  closed,
-}: ActionProps & { closed: () => void }): JSX.Element {
-  const dialog = useRef<HTMLDialogElement>(null);
-  const [isBusy, setBusy] = useState(false);
-  const [problem, setProblem] = useState<string | null>(null);
-  const [changes, setChanges] = useState<readonly ServiceChange[]>([]);
+/** A change often removes its own button. The focus then moves to the card around it, instead of to the top of the page. */
+function useFocusKeptNear(button: RefObject<HTMLElement | null>): void {
+  useLayoutEffect(() => {
+    const element = button.current!;
+    const card = element.closest<HTMLElement>(".card");
+    return () => {
+      const active = document.activeElement;
+      if (active !== element && !element.nextElementSibling?.contains(active)) return;
+      setTimeout(() => {
+        if (document.activeElement !== document.body) return;
+        const home = card?.isConnected ? card : document.querySelector("main")!;
+        home.tabIndex = -1;
+        home.focus({ preventScroll: true });
+      });
+    };
+  }, []);
+}
+
+/** The plan for the form as it is now. `inputs` counts its changes. */
+function usePlan(
+  plan: ActionProps["plan"],
+  form: RefObject<HTMLFormElement | null>,
+  inputs: number,
+): Live<DeployResponse> & { isPending: boolean } {
+  const [state, setState] = useState<Live<DeployResponse> & { inputs?: number }>({});
+  useEffect(() => {
+    if (!plan) return;
+    let isCurrent = true;
+    const load = async (): Promise<Live<DeployResponse>> => {
+      await sleep(inputs === 0 ? 0 : typingMs);
+      return isCurrent && form.current?.checkValidity()
+        ? { data: await plan(new FormData(form.current)) }
+        : {};
+    };
+    void load()
+      .catch((thrown) => ({ error: asApiError(thrown) }))
+      .then((result) => isCurrent && setState({ ...result, inputs }));
+    return () => {
+      isCurrent = false;
+    };
+  }, [inputs]);
+  return { ...state, isPending: plan !== undefined && state.inputs !== inputs };
+}
+
+function Confirmation({ closed, ...props }: ActionProps & { closed: () => void }): JSX.Element {
   // An update of the page must not turn an open "Drain" into "Undrain".
-  const [fixed] = useState({ verb, question, children, run });
-  const isDone = changes.length > 0;
+  const [{ label, verb = label, question, look, children, plan, run }] = useState(props);
+  const dialog = useRef<HTMLDialogElement>(null);
+  const form = useRef<HTMLFormElement>(null);
+  const hasLeader = useHasLeader();
+  const [inputs, setInputs] = useState(0);
+  const planned = usePlan(plan, form, inputs);
+  const [isBusy, setBusy] = useState(false);
+  const [error, setError] = useState<ApiError | null>(null);
+  const [accepted, setAccepted] = useState<DeployResponse | null>(null);
   const id = useId();
   useLayoutEffect(() => dialog.current?.showModal(), []);
-  const submit = async (form: HTMLFormElement): Promise<void> => {
+  const submit = async (): Promise<void> => {
     setBusy(true);
+    setError(null);
     try {
-      const response = (await fixed.run(new FormData(form))) as Partial<DeployResponse> | undefined;
-      const notable =
-        response?.changes?.filter((each) => each.warnings?.length || dataLines(each).length) ?? [];
-      setProblem(null);
-      setChanges(notable);
-      if (notable.length === 0) dialog.current?.close();
-    } catch (error) {
-      const { message, isDisconnected } = asApiError(error);
-      setProblem(
-        isDisconnected
-          ? `${message} The change may still have been made; check before you repeat it.`
-          : message,
-      );
+      const response = (await run(new FormData(form.current!))) as Partial<DeployResponse> | undefined;
+      const { changes = [] } = response ?? {};
+      if (!planned.data && changes.some(({ warnings }) => warnings?.length)) setAccepted({ changes });
+      else dialog.current?.close();
+    } catch (thrown) {
+      setError(asApiError(thrown));
     }
     setBusy(false);
     refreshAll();
   };
+  const mayConfirm = hasLeader && !isBusy && !planned.isPending && !planned.error?.isRejection;
   return (
     <dialog ref={dialog} aria-labelledby={id} onClose={closed}>
       <form
+        ref={form}
+        onInput={() => setInputs((count) => count + 1)}
         onSubmit={(event) => {
           event.preventDefault();
-          void submit(event.currentTarget);
+          void submit();
         }}
       >
-        <h2 id={id}>{visible(fixed.question)}</h2>
-        {isDone ? <Accepted changes={changes} /> : fixed.children}
-        {problem && <Notice tone="bad" title={problem} />}
+        <h2 id={id}>{visible(question)}</h2>
+        {accepted ? <p role="status">The change has started.</p> : children}
+        {accepted && <Plan {...accepted} />}
+        {planned.data && <Plan {...planned.data} />}
+        {hasLeader && planned.error && (
+          <Notice
+            tone="bad"
+            title={planned.error.isRejection ? "This is not possible" : "The plan is unknown"}
+          >
+            {visible(sentence(planned.error.message))}
+          </Notice>
+        )}
+        {!hasLeader && (
+          <Notice tone="bad" title={`${noLeaderText} It accepts no changes until it has one.`} />
+        )}
+        {hasLeader && error && <Notice tone="bad" title={sentence(error.message)} />}
+        {error && !error.isRejection && (
+          <Notice tone="warn" title="The change may still have been made. Check before you repeat it." />
+        )}
         <div class="actions">
           <button type="button" onClick={() => dialog.current?.close()}>
-            {isDone ? "Close" : "Cancel"}
+            {accepted ? "Close" : "Cancel"}
           </button>
-          {!isDone && (
-            <button type="submit" class={look === "danger" ? "danger" : "primary"} disabled={isBusy}>
-              {fixed.verb}
+          {!accepted && (
+            <button type="submit" class={look === "danger" ? "danger" : "primary"} disabled={!mayConfirm}>
+              {verb}
             </button>
           )}
         </div>
       </form>
     </dialog>
-  );
-}
-
-function Accepted({ changes }: { changes: readonly ServiceChange[] }): JSX.Element {
-  return (
-    <>
-      <p role="status">The change has started.</p>
-      {changes.flatMap(dataLines).map((line) => (
-        <p key={line}>{visible(sentence(line))}</p>
-      ))}
-      {changes
-        .flatMap(({ warnings = [] }) => warnings)
-        .map((text) => (
-          <Notice key={text} tone="warn" title={sentence(text)} />
-        ))}
-    </>
   );
 }

@@ -65,7 +65,7 @@ export function Chart(props: ChartProps): JSX.Element {
       <figcaption>
         <span class="muted">
           {title}
-          {pointed !== null && ` at ${labels.format(times[pointed])}`}
+          {(pointed !== null || (first && at !== last)) && ` at ${labels.format(times[at])}`}
         </span>
         <span>
           <strong>{first ? textAt(first) : "no data"}</strong>

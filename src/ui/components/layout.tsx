@@ -1,9 +1,10 @@
 /** The building blocks of a view. */
 import type { ComponentChildren, JSX } from "preact";
-import { useEffect } from "preact/hooks";
+import { useContext, useEffect, useState } from "preact/hooks";
+import { FreshnessContext, noLeaderText, useHasLeader, useIsUncertain } from "../freshness.ts";
 import type { Live } from "../live.ts";
 import type { State, Tone } from "../model/states.ts";
-import { visible } from "../model/text.ts";
+import { count, sentence, serverText, visible } from "../model/text.ts";
 import { Icon } from "./icon.tsx";
 
 interface Titled {
@@ -13,7 +14,7 @@ interface Titled {
 
 interface PageProps extends Titled {
   readonly parent?: readonly [title: string, href: string];
-  readonly state?: State | undefined;
+  readonly state?: BadgeProps | undefined;
   readonly actions?: ComponentChildren;
 }
 
@@ -74,8 +75,37 @@ export function NameLink({ href, text }: { href: string; text: string }): JSX.El
   );
 }
 
-export function Badge({ label, tone }: State): JSX.Element {
-  return <span class={`badge ${tone}`}>{label}</span>;
+export interface BadgeProps extends State {
+  /** It describes the past, or the page itself, so it cannot become outdated. */
+  readonly isFinal?: boolean;
+  /** The connected server knows it without a leader. */
+  readonly isLocal?: boolean;
+}
+
+/** A state. It reads "unknown" while the page's data is not current. */
+export function Badge({ label, tone, isFinal, isLocal }: BadgeProps): JSX.Element {
+  const { hasLeader, isOutdated } = useContext(FreshnessContext);
+  const isUnknown = isOutdated || (!hasLeader && !isLocal);
+  if (isFinal || !isUnknown) return <span class={`badge ${tone}`}>{label}</span>;
+  return (
+    <span class="badge idle" title={`Last known: ${label}`}>
+      unknown
+    </span>
+  );
+}
+
+/** A state that is a sentence, and too long for a badge. */
+export function StateText({ tone, text }: { tone: Tone; text: string }): JSX.Element {
+  return (
+    <Current>
+      <span class={`state-text ${tone}`}>{serverText(text)}</span>
+    </Current>
+  );
+}
+
+/** A figure that holds only while the page's data is current. */
+export function Current({ children }: { children: ComponentChildren }): ComponentChildren {
+  return useIsUncertain() ? <span class="muted">unknown</span> : children;
 }
 
 export function Notice({ tone, title, children }: Titled & { tone: Tone }): JSX.Element {
@@ -83,14 +113,57 @@ export function Notice({ tone, title, children }: Titled & { tone: Tone }): JSX.
     <div class={`notice ${tone}`} role={tone === "bad" ? "alert" : "status"}>
       <Icon name={tone} />
       <div>
-        <strong>{visible(title)}</strong>
+        <strong>{serverText(title)}</strong>
         {children && <p>{children}</p>}
       </div>
     </div>
   );
 }
 
-export function Empty({ title, children }: Titled): JSX.Element {
+const noticesMax = 5;
+
+/** One warning for each text. Those beyond the first few are behind a button. */
+export function Notices({ texts }: { texts: readonly string[] }): JSX.Element {
+  const [shown, showAll] = useFirst([...new Set(texts)], noticesMax);
+  return (
+    <>
+      {shown.map((text) => (
+        <Notice key={text} tone="warn" title={sentence(text)} />
+      ))}
+      {showAll}
+    </>
+  );
+}
+
+/** The first `limit` items, and a button for the rest if there are more. */
+export function useFirst<Item>(items: readonly Item[], limit: number): [readonly Item[], JSX.Element | null] {
+  const [showsAll, setShowsAll] = useState(false);
+  if (items.length <= limit) return [items, null];
+  return [
+    showsAll ? items : items.slice(0, limit),
+    <button
+      key="all"
+      type="button"
+      class="show-all"
+      aria-expanded={showsAll}
+      onClick={() => setShowsAll(!showsAll)}
+    >
+      {showsAll ? "Show fewer" : `Show all ${count(items.length)}`}
+    </button>,
+  ];
+}
+
+/** Says that there is nothing. That needs current data, so it says "unknown" otherwise. */
+export function Empty(props: Titled): JSX.Element {
+  return useIsUncertain() ? <Unknown /> : <Hint {...props} />;
+}
+
+export function Unknown(): JSX.Element {
+  return <Hint title="Unknown">{useHasLeader() ? "The current data cannot be loaded." : noLeaderText}</Hint>;
+}
+
+/** Takes the place of content, without a claim about the cluster. */
+export function Hint({ title, children }: Titled): JSX.Element {
   return (
     <div class="empty">
       <strong>{title}</strong>
@@ -99,28 +172,38 @@ export function Empty({ title, children }: Titled): JSX.Element {
   );
 }
 
-/** Renders the data, or why there is none. A lost connection is reported once, by the frame; `quiet` leaves all errors to it. */
+/** Renders the data, or why there is none. The frame reports data that is outdated. */
 export function Loaded<Data>({
   live: { data, error },
-  quiet,
   children,
 }: {
   live: Live<Data>;
-  quiet?: boolean;
   children: (data: Data) => ComponentChildren;
 }): JSX.Element {
-  const isGone = error?.status === 404;
-  const showsError = error && (data === undefined || !(quiet || error.isDisconnected));
+  const hasLeader = useHasLeader();
+  if (error?.status === 404)
+    return (
+      <Notice tone="bad" title="Not found">
+        {visible(error.message)}
+      </Notice>
+    );
+  if (data !== undefined) return <>{children(data)}</>;
+  if (!error) return <div class="loading" role="status" aria-label="Loading" />;
+  if (!hasLeader) return <Unknown />;
   return (
-    <>
-      {showsError && (
-        <Notice tone="bad" title={isGone ? "Not found" : "Cannot load this data"}>
-          {visible(error.message)}
-        </Notice>
-      )}
-      {data !== undefined && !isGone && children(data)}
-      {data === undefined && !error && <div class="loading" role="status" aria-label="Loading" />}
-    </>
+    <Notice tone="bad" title="Cannot load this data">
+      {visible(error.message)}
+    </Notice>
+  );
+}
+
+/** In the place of a card that is left out if it has no content, while it is not known whether it has any. */
+export function UnknownCard({ title, live }: { title: string; live: Live<unknown> }): JSX.Element | null {
+  if (live.data !== undefined || !live.error || live.error.status === 404) return null;
+  return (
+    <Card title={title}>
+      <Loaded live={live}>{() => null}</Loaded>
+    </Card>
   );
 }
 
@@ -155,12 +238,14 @@ export function Meter({
   children: ComponentChildren;
 }): JSX.Element {
   return (
-    <span class={`meter ${tone}`}>
-      {children}
-      <span class="track">
-        <span style={{ width: `${Math.min(100, 100 * share || 0)}%` }} />
+    <Current>
+      <span class={`meter ${tone}`}>
+        {children}
+        <span class="track">
+          <span style={{ width: `${Math.min(100, 100 * share || 0)}%` }} />
+        </span>
       </span>
-    </span>
+    </Current>
   );
 }
 
@@ -181,7 +266,7 @@ export function Diff({ lines }: { lines: readonly string[] }): JSX.Element {
 export function Advice({ text }: { text: string }): JSX.Element {
   return (
     <>
-      {visible(text)
+      {serverText(text)
         .split("`")
         .map((part, at) => (at % 2 === 1 ? <code key={at}>{part}</code> : part))}
     </>

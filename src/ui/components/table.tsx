@@ -1,16 +1,16 @@
 /** A table that shows one page of its rows, so that its cost does not depend on the size of the cluster. */
 import type { ComponentChildren, JSX } from "preact";
 import { useState } from "preact/hooks";
-import { count, visible } from "../model/text.ts";
-import { Empty } from "./layout.tsx";
+import { count, serverText } from "../model/text.ts";
+import { Hint } from "./layout.tsx";
 
 export interface Column<Row> {
   readonly title: string;
   readonly cell: (row: Row) => ComponentChildren;
   /** A second line in small print, if there is one. */
   readonly note?: (row: Row) => string | null | undefined;
-  /** `optional` is hidden on a phone. `end` is for buttons, and its title is only read aloud. */
-  readonly kind?: "optional" | "end";
+  /** `end` is for buttons, and its title is only read aloud. `text` gets a line of its own on a narrow screen. */
+  readonly kind?: "end" | "text";
 }
 
 interface TableProps<Row> {
@@ -63,31 +63,33 @@ export function Table<Row>({
         </div>
       )}
       {shown.length === 0 ? (
-        <Empty title="Nothing matches the filter" />
+        <Hint title="Nothing matches the filter" />
       ) : (
-        <table aria-label={label}>
-          <thead>
-            <tr>
-              {columns.map(({ title, kind }) => (
-                <th key={title} class={kind}>
-                  {kind === "end" ? <span class="unseen">{title}</span> : title}
-                </th>
-              ))}
-            </tr>
-          </thead>
-          <tbody>
-            {shown.map((row) => (
-              <tr key={keyOf(row)}>
-                {columns.map(({ title, kind, cell, note }) => (
-                  <td key={title} class={kind}>
-                    {cell(row)}
-                    {note?.(row) && <small>{visible(note(row)!)}</small>}
-                  </td>
+        <div class="table">
+          <table aria-label={label}>
+            <thead>
+              <tr>
+                {columns.map(({ title, kind }) => (
+                  <th key={title} class={kind}>
+                    {kind === "end" ? <span class="unseen">{title}</span> : title}
+                  </th>
                 ))}
               </tr>
-            ))}
-          </tbody>
-        </table>
+            </thead>
+            <tbody>
+              {shown.map((row) => (
+                <tr key={keyOf(row)}>
+                  {columns.map(({ title, kind, cell, note }) => (
+                    <td key={title} class={kind} data-title={title}>
+                      {cell(row)}
+                      {note?.(row) && <small>{serverText(note(row)!)}</small>}
+                    </td>
+                  ))}
+                </tr>
+              ))}
+            </tbody>
+          </table>
+        </div>
       )}
       {lastPage > 0 && (
         <div class="toolbar pager">

@@ -61,6 +61,18 @@ export interface ShownValue {
   readonly note: string | null;
 }
 
+/** It may hold WireGuard's preshared key. Each host can choose the prefixes of its networks, so the prefix proves nothing. */
+function isNetworkConfig(key: string, value: string): boolean {
+  return key === "/coreos.com/network/config" || (key.endsWith("/config") && /"Backend"\s*:/i.test(value));
+}
+
+/** A search ignores case, like the filters of tables. */
+export function hasText(key: string, text: string): boolean {
+  // Decoding is too slow for a million keys.
+  const name = /[^ -~]/.test(key) ? keyText(key) : key;
+  return name.toLowerCase().includes(text.toLowerCase());
+}
+
 export function showValue(key: string, value: string): ShownValue {
   if (isSecret(key))
     return { text: "", note: "This key holds secrets or credentials, so its value is never shown." };
@@ -68,8 +80,9 @@ export function showValue(key: string, value: string): ShownValue {
   const isCut = head !== value;
   const text = textOf(head, isCut);
   const readable = text ?? keyText(head);
-  // WireGuard's preshared key in a network configuration.
-  const masked = readable.replace(/("psk"\s*:\s*)"(?:[^"\\]|\\.)*"?/gi, '$1"(hidden)"');
+  const masked = isNetworkConfig(key, readable)
+    ? readable.replace(/("psk"\s*:\s*)"(?:[^"\\]|\\.)*"?/gi, '$1"(hidden)"')
+    : readable;
   if (masked !== readable)
     return {
       text: masked,

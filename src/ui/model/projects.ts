@@ -1,7 +1,7 @@
 /** Groups services and routes by project. */
 
 import type { RouteView } from "../../apps/ingress/core/views.ts";
-import { healthOf, type ProjectSummary } from "../../apps/projects/core/status.ts";
+import { healthOf, type ProjectSummary, type Survival } from "../../apps/projects/core/status.ts";
 import type { ServiceSummary } from "../../apps/services/core/views.ts";
 import { projectOf } from "../../apps/spec/names.ts";
 import { routeState, type State, serviceState, stateOf, worstFirst } from "./states.ts";
@@ -9,6 +9,7 @@ import { routeState, type State, serviceState, stateOf, worstFirst } from "./sta
 export interface Project {
   readonly name: string;
   readonly state: State;
+  readonly survival: Survival | undefined;
   readonly services: readonly ServiceSummary[];
   /** Without redirects. */
   readonly routes: readonly RouteView[];
@@ -25,9 +26,17 @@ export function projectsOf(
     ({ service }) => projectOf(service),
   );
   const projects = [...Map.groupBy(services, ({ name }) => projectOf(name))].map(([name, own]): Project => {
-    const sorted = worstFirst(own, serviceState);
-    const state = stateOf((summaries?.find((each) => each.name === name) ?? healthOf(own)).health);
-    return { name, state, services: sorted, routes: worstFirst(served.get(name) ?? [], routeState) };
+    const summary = summaries?.find((each) => each.name === name);
+    // The two lists are loaded at different times, and a project's state must agree with those of its services.
+    const sorted = worstFirst(summary?.services ?? own, serviceState);
+    const state = stateOf((summary ?? healthOf(own)).health);
+    return {
+      name,
+      state,
+      survival: summary?.survival,
+      services: sorted,
+      routes: worstFirst(served.get(name) ?? [], routeState),
+    };
   });
   return worstFirst(
     projects.sort((a, b) => a.name.localeCompare(b.name)),

@@ -2,7 +2,7 @@
 
 import type { RouteView } from "../../apps/ingress/core/views.ts";
 import type { ServiceSummary } from "../../apps/services/core/views.ts";
-import type { AgentStatus, MachineStatus, UnitStatus } from "../../status/document.ts";
+import type { AgentStatus, HostStatus, MachineStatus, UnitStatus } from "../../status/document.ts";
 
 export type Tone = "bad" | "warn" | "busy" | "good" | "idle";
 
@@ -34,7 +34,17 @@ const words: Readonly<Record<Tone, readonly string[]>> = {
     "suspect",
     "restarting",
   ],
-  busy: ["deploying", "waiting", "removing", "starting", "stopping", "draining", "pulling", "joining"],
+  busy: [
+    "deploying",
+    "waiting",
+    "removing",
+    "starting",
+    "stopping",
+    "draining",
+    "pulling",
+    "joining",
+    "rebooting",
+  ],
   good: ["healthy", "stable", "running", "succeeded", "scheduled", "current", "up"],
   idle: [],
 };
@@ -61,9 +71,9 @@ export function routeState({ state, problem }: Pick<RouteView, "state" | "proble
 }
 
 export function unitState({ desired, current, machine, active, sub }: UnitStatus): State {
-  if (active === "failed") return stateOf("failed");
   if (desired !== "launched")
     return stateOf(active === "active" || active === "deactivating" ? "stopping" : "stopped");
+  if (active === "failed") return stateOf("failed");
   if (active === "active") return stateOf("running");
   if (sub === "auto-restart") return stateOf("restarting");
   if (active === "deactivating") return stateOf("stopping");
@@ -77,7 +87,9 @@ export function plainUnits({ units }: AgentStatus, services: readonly ServiceSum
   return units.filter(({ name }) => !names.has(name.slice(0, Math.max(0, name.indexOf("@")))));
 }
 
-export interface Host {
+export interface Host extends Pick<HostStatus, "drain" | "needsReboot"> {
+  /** Null if it is not known. */
+  readonly lastContactMs: number | null;
   readonly id: string;
   readonly name: string;
   readonly address: string;
@@ -88,37 +100,38 @@ export interface Host {
   readonly machine: MachineStatus | undefined;
 }
 
+function hostLabel(
+  host: Pick<HostStatus, "state" | "drain" | "isRebooting">,
+  machine: MachineStatus | undefined,
+): string {
+  if (host.isRebooting) return "rebooting";
+  if (host.state === "down" || machine === undefined) return host.state;
+  if (machine.state !== "live") return "suspect";
+  if (host.drain?.state === "drained") return "drained";
+  return machine.draining ? "draining" : "up";
+}
+
 /** All hosts and machines, each once. */
 export function hostsOf({ hosts, machines }: AgentStatus): Host[] {
   const unlisted = new Map(machines.map((machine) => [machine.id, machine]));
-  const label = (machine: MachineStatus | undefined, state: string): string => {
-    if (state === "down" || machine === undefined) return state;
-    return machine.state !== "live" ? "suspect" : machine.draining ? "draining" : "up";
-  };
-  const listed = hosts.map(({ machineId, name, address, role, isWitness, version, state }) => {
+  const listed = hosts.map((host): Host => {
+    const { machineId, name, role, isWitness } = host;
     const machine = unlisted.get(machineId);
     unlisted.delete(machineId);
-    return {
-      id: machineId || name,
-      name,
-      address,
-      role: isWitness ? "witness" : role,
-      version,
-      machine,
-      state: stateOf(label(machine, state)),
-    };
+    const state = stateOf(hostLabel(host, machine));
+    return { ...host, id: machineId || name, role: isWitness ? "witness" : role, machine, state };
   });
-  const others = [...unlisted.values()].map((machine) => {
-    const { id, name, ip } = machine;
-    return {
-      id,
-      name: name || id.slice(0, 8),
-      address: ip,
+  const others = [...unlisted.values()].map(
+    (machine): Host => ({
+      id: machine.id,
+      name: machine.name || machine.id.slice(0, 8),
+      address: machine.ip,
       role: "worker",
       version: "",
+      lastContactMs: machine.lastReportMs,
       machine,
-      state: stateOf(label(machine, "up")),
-    };
-  });
+      state: stateOf(hostLabel({ state: "up" }, machine)),
+    }),
+  );
   return [...listed, ...others];
 }

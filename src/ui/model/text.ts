@@ -1,6 +1,9 @@
 /** Formats numbers, times and users' text for display. */
 
-export { printableLines as visible } from "../../base/printable.ts";
+import { localTimeText } from "../../base/duration.ts";
+import { printableLines as visible } from "../../base/printable.ts";
+
+export { visible };
 
 const numbers = new Intl.NumberFormat("en", { maximumFractionDigits: 2 });
 
@@ -42,4 +45,16 @@ export function sentence(text: string): string {
 export function when(time: number): string {
   const now = Date.now();
   return time > now ? `in ${duration(time - now).split(" ")[0]}` : ago(time, now);
+}
+
+/** A sentence of the server, with its UTC times in the browser's time zone. Not for users' own data, such as logs and keys. */
+export function serverText(text: string): string {
+  return visible(text).replace(/\b\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(?:\.\d+)?Z/g, (utc) =>
+    Number.isNaN(Date.parse(utc)) ? utc : localTimeText(Date.parse(utc)),
+  );
+}
+
+/** The first of several texts, and how many follow. */
+export function firstOf([first, ...others]: readonly string[]): string | undefined {
+  return others.length > 0 ? `${first} (and ${count(others.length)} more)` : first;
 }

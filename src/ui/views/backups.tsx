@@ -3,11 +3,11 @@ import type { JSX } from "preact";
 import type { BackupStatus, JobView, SubjectStatus } from "../../apps/backup/core/views.ts";
 import type { VolumeView } from "../../apps/volumes/core/views.ts";
 import { call } from "../api.ts";
-import { Badge, Card, Empty, Facts, Loaded, Name, Notice } from "../components/layout.tsx";
+import { Badge, Card, Empty, Facts, Hint, Loaded, Name, Notices } from "../components/layout.tsx";
 import { Table } from "../components/table.tsx";
 import { type Live, usePoll, useRoute } from "../live.ts";
 import type { Tone } from "../model/states.ts";
-import { ago, duration, sentence, visible } from "../model/text.ts";
+import { ago, duration, visible } from "../model/text.ts";
 
 const tones: Partial<Record<SubjectStatus["state"], Tone>> = {
   failed: "bad",
@@ -38,12 +38,18 @@ export function BackupState({
   );
 }
 
-function NotSetUp(): JSX.Element {
+function NotSetUp({ risk }: { risk: string }): JSX.Element {
   return (
     <Empty title="Backups are not set up">
-      A lost machine takes its volumes with it. Run <code>agent backup setup REPOSITORY</code>.
+      {risk} Run <code>agent backup setup REPOSITORY</code>.
     </Empty>
   );
+}
+
+function riskOf({ host, standby }: VolumeView): string {
+  return standby?.host && standby.state === "current"
+    ? visible(`Its standby on ${standby.host} covers the loss of ${host}, but not that of both.`)
+    : visible(`If ${host} is lost, so are the writes that only it has.`);
 }
 
 export function BackupSettings({ live }: { live: Live<BackupStatus> }): JSX.Element {
@@ -52,12 +58,10 @@ export function BackupSettings({ live }: { live: Live<BackupStatus> }): JSX.Elem
       <Loaded live={live}>
         {({ repository, schedule, nextRunAt, verifiedAt, keep, problems }) =>
           repository === null ? (
-            <NotSetUp />
+            <NotSetUp risk="A volume without a standby is lost with its machine." />
           ) : (
             <>
-              {problems.slice(0, 5).map((text) => (
-                <Notice key={text} tone="warn" title={sentence(text)} />
-              ))}
+              <Notices texts={problems} />
               <Facts
                 facts={[
                   ["Repository", <Name key="name" text={repository} />],
@@ -93,13 +97,13 @@ export function Backups({
   return (
     <Card title="Backups">
       {status.repository === null ? (
-        <NotSetUp />
+        <NotSetUp risk={riskOf(volume)} />
       ) : mayOperate ? (
         <BackupList {...volume} />
       ) : (
-        <Empty title="Your role may not list backups">
+        <Hint title="Your role may not list backups">
           That opens the repository, and needs the operator or admin role.
-        </Empty>
+        </Hint>
       )}
     </Card>
   );
@@ -115,7 +119,7 @@ function BackupList({ id, lastBackupAt }: VolumeView): JSX.Element {
     <Loaded live={{ data: live.data?.isDone ? live.data : undefined, error: live.error }}>
       {({ backups, problems }) =>
         problems.length > 0 ? (
-          <Notice tone="bad" title={sentence(problems[0]!)} />
+          <Notices texts={problems} />
         ) : (
           <Table
             label="backups"
@@ -133,7 +137,7 @@ function BackupList({ id, lastBackupAt }: VolumeView): JSX.Element {
                 note: ({ time }) => ago(time, Date.now()),
               },
               { title: "Kind", cell: ({ kind }) => kind },
-              { title: "Machine", kind: "optional", cell: ({ host }) => <Name text={host} /> },
+              { title: "Machine", cell: ({ host }) => <Name text={host} /> },
               {
                 title: "Snapshot",
                 cell: ({ snapshot }) => <span class="mono">{visible(snapshot.slice(0, 8))}</span>,

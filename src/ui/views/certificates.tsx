@@ -46,14 +46,12 @@ export function Certificates(): JSX.Element {
               { title: "State", cell: (certificate) => <Badge {...certificateState(certificate)} /> },
               {
                 title: "Issuer",
-                kind: "optional",
                 cell: ({ source }) => sources[source],
                 note: ({ issuer }) => issuer,
               },
               { title: "Expires", cell: ({ expiresAt }) => expiresAt && when(expiresAt) },
               {
                 title: "Renewal",
-                kind: "optional",
                 cell: ({ renewAt, retryAt }) =>
                   retryAt ? `next attempt ${when(retryAt)}` : renewAt ? when(renewAt) : "none",
               },

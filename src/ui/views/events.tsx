@@ -5,7 +5,7 @@ import { call } from "../api.ts";
 import { linkTo } from "../cluster.ts";
 import { Card, Empty, Loaded, Name } from "../components/layout.tsx";
 import { usePoll } from "../live.ts";
-import { ago, visible } from "../model/text.ts";
+import { ago, serverText } from "../model/text.ts";
 
 const eventsMax = 6;
 
@@ -23,7 +23,7 @@ export function Events({ service }: { service?: string }): JSX.Element {
             <Empty title="No events yet">Deploys and rollouts appear here.</Empty>
           ) : (
             <EventList
-              events={events.toReversed()}
+              events={events.toSorted((a, b) => a.time - b.time).reverse()}
               showsSubject={!service}
               timeText={(time) => ago(time, Date.now())}
             />
@@ -52,7 +52,7 @@ export function EventList({ events, showsSubject, timeText }: ListProps): JSX.El
               <Name text={service || project!} />
             </a>
           )}
-          <span>{visible(message)}</span>
+          <span>{serverText(message)}</span>
           <time class="muted" title={new Date(time).toLocaleString()}>
             {timeText(time)}
           </time>

@@ -1,53 +1,60 @@
-/** The top of a failing service's page: the cause, and the last lines of the replica's log. */
+/** The top of the page of a failing service or unit: the cause, and the last lines of its log. */
 import type { JSX } from "preact";
-import { stream } from "../api.ts";
-import { linkTo } from "../cluster.ts";
-import { Loaded, Notice } from "../components/layout.tsx";
-import { usePoll } from "../live.ts";
+import { withoutColors } from "../../base/printable.ts";
+import { type Cluster, linkTo } from "../cluster.ts";
+import { Loaded, Notice, Notices } from "../components/layout.tsx";
 import type { Failure } from "../model/failure.ts";
-import { sentence, visible } from "../model/text.ts";
+import { hostsOf } from "../model/states.ts";
+import { sentence, serverText, visible } from "../model/text.ts";
+import { noLinesText, useExcerpt } from "./logs.tsx";
 
 const linesMax = 12;
 const lineLengthMax = 500;
 
-export function FailureReport({
-  title,
-  cause,
-  unit,
-  mayOperate,
-}: Failure & { mayOperate: boolean }): JSX.Element {
+interface Props extends Pick<Cluster, "status" | "mayOperate"> {
+  readonly failure: Failure;
+  /** Includes what systemd logs about the unit. */
+  readonly hasSystemLines?: boolean;
+}
+
+export function FailureReport({ failure, status, mayOperate, hasSystemLines = false }: Props): JSX.Element {
+  const { title, cause, unit, machineId } = failure;
+  const host = hostsOf(status).find(({ id }) => id === machineId);
+  const isUnreachable = host?.state.label === "down" || host?.state.label === "suspect";
+  const hasLog = unit !== null && !isUnreachable;
   return (
     <div class="failure">
       <Notice tone="bad" title={title}>
-        {visible(sentence(cause))}.{" "}
-        {unit &&
-          (mayOperate ? (
-            <a href={linkTo("logs", unit)}>Full log</a>
-          ) : (
-            "Its log needs the operator or admin role."
-          ))}
+        {serverText(sentence(cause))}.{" "}
+        {isUnreachable && `Its log is on ${visible(host.name)}, which cannot be reached.`}
+        {hasLog && mayOperate && <a href={linkTo("logs", unit)}>Full log</a>}
+        {hasLog && !mayOperate && "Its log needs the operator or admin role."}
       </Notice>
-      {unit && mayOperate && <LastLines unit={unit} />}
+      {hasLog && mayOperate && <LastLines unit={unit} hasSystemLines={hasSystemLines} />}
     </div>
   );
 }
 
-function LastLines({ unit }: { unit: string }): JSX.Element {
-  const live = usePoll(unit, 3000, async (signal) => {
-    const lines: string[] = [];
-    // With `since`, the hosts also find a replica that a rollback has removed.
-    const input = { params: { name: unit }, query: { lines: linesMax, since: 0 }, signal };
-    for await (const records of stream("GET /argosy/v1/logs/:name", input))
-      for (const record of records) if ("text" in record) lines.push(record.text.slice(0, lineLengthMax));
-    return lines.slice(-linesMax);
-  });
+function LastLines({ unit, hasSystemLines }: { unit: string; hasSystemLines: boolean }): JSX.Element {
+  // With `since`, the hosts also find a replica that a rollback has removed.
+  const live = useExcerpt(unit, { lines: linesMax, since: 0, ...(hasSystemLines && { system: true }) }, 3000);
   return (
     <Loaded live={live}>
-      {(lines) => (
-        <div class="log last-lines" role="log" aria-label="Last log lines" aria-live="off">
-          {lines.length > 0 ? visible(lines.join("\n")) : <p>The replica has printed nothing.</p>}
-        </div>
+      {({ lines, warnings }) => (
+        <>
+          {lines.length === 0 && <Notices texts={warnings} />}
+          <div class="log last-lines" role="log" aria-label="Last log lines" aria-live="off">
+            {visible(lines.map(({ text }) => shortened(withoutColors(text))).join("\n"))}
+            {lines.length === 0 && <p>{noLinesText("It has printed nothing.", warnings)}</p>}
+          </div>
+        </>
       )}
     </Loaded>
   );
+}
+
+function shortened(line: string): string {
+  return line.length > lineLengthMax
+    ? `${line.slice(0, lineLengthMax)}\u2026 (continues in the full log)`
+    : line;
 }

@@ -3,25 +3,21 @@ import type { JSX } from "preact";
 import {
   drillText,
   type HostLoss,
+  lossOutcomeText,
   type ProjectStatus,
   promiseFacts,
 } from "../../apps/projects/core/status.ts";
-import { Badge, Card, Empty, Name } from "../components/layout.tsx";
+import { Card, Empty, Facts, Name, StateText } from "../components/layout.tsx";
 import { Table } from "../components/table.tsx";
-import type { State } from "../model/states.ts";
-import { visible } from "../model/text.ts";
+import type { Tone } from "../model/states.ts";
+import { serverText } from "../model/text.ts";
 
-const states: Readonly<Record<HostLoss["outcome"], State>> = {
-  continues: { label: "keeps running", tone: "good" },
-  restarts: { label: "restarts elsewhere", tone: "good" },
-  waits: { label: "waits for a promotion", tone: "warn" },
-  stops: { label: "stops", tone: "warn" },
+const tones: Readonly<Record<HostLoss["outcome"], Tone>> = {
+  continues: "good",
+  restarts: "good",
+  waits: "warn",
+  stops: "warn",
 };
-
-function stateOf({ outcome, unprotected }: HostLoss): State {
-  const state = states[outcome];
-  return unprotected ? { label: `${state.label}; no standby or backup`, tone: "warn" } : state;
-}
 
 export function HostLossCard({ status }: { status: ProjectStatus | undefined }): JSX.Element | null {
   if (!status) return null;
@@ -36,19 +32,26 @@ export function HostLossCard({ status }: { status: ProjectStatus | undefined }):
           { title: "Machine", cell: ({ host }) => <Name text={host} /> },
           {
             title: "The project",
-            cell: (loss) => <Badge {...stateOf(loss)} />,
-            note: ({ services }) => services.join(", "),
+            kind: "text",
+            cell: (loss) => (
+              <StateText
+                tone={loss.unprotected ? "warn" : tones[loss.outcome]}
+                text={lossOutcomeText(loss)}
+              />
+            ),
           },
-          { title: "Loses", cell: ({ loses }) => visible(loses.join("; ") || "Nothing") },
-          { title: "What to change", kind: "optional", cell: ({ advice }) => visible(advice.join("; ")) },
+          { title: "Loses", cell: ({ loses }) => serverText(loses.join("; ") || "Nothing") },
+          { title: "What to change", kind: "text", cell: ({ advice }) => serverText(advice.join("; ")) },
         ]}
       />
-      {Object.entries(status.standby ? promiseFacts(status.standby) : {}).map(([title, text]) => (
-        <p key={title}>
-          {title}: {visible(text)}
-        </p>
-      ))}
-      {status.standby && <p>Last drill: {drillText(status.standby)}</p>}
+      {status.standby && (
+        <Facts
+          facts={Object.entries({
+            ...promiseFacts(status.standby),
+            "Last drill": drillText(status.standby),
+          }).map(([title, text]) => [title, serverText(text)])}
+        />
+      )}
     </Card>
   );
 }

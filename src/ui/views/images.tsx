@@ -1,15 +1,14 @@
 import type { JSX } from "preact";
 import type { ImageView } from "../../apps/images/core/views.ts";
-import { Badge, Empty, Loaded, Name, Notice, Page, StrongName } from "../components/layout.tsx";
+import { Badge, Empty, Loaded, Name, Notices, Page, StrongName } from "../components/layout.tsx";
 import { Table } from "../components/table.tsx";
 import { useRoute } from "../live.ts";
 import type { State } from "../model/states.ts";
-import { plural, sentence } from "../model/text.ts";
+import { plural } from "../model/text.ts";
 import { sizeText } from "./usage.tsx";
 
 /** The list asks every host. */
 const periodMs = 10_000;
-const noticesMax = 5;
 
 function imageState({ running, services }: ImageView): State {
   if (running.length > 0) return { label: "in use", tone: "good" };
@@ -23,9 +22,7 @@ export function Images(): JSX.Element {
       <Loaded live={live}>
         {({ images, problems }) => (
           <>
-            {problems.slice(0, noticesMax).map((text) => (
-              <Notice key={text} tone="warn" title={sentence(text)} />
-            ))}
+            <Notices texts={problems} />
             <div class="card">
               <Table
                 label="images"
@@ -47,13 +44,11 @@ export function Images(): JSX.Element {
                   { title: "State", cell: (image) => <Badge {...imageState(image)} /> },
                   {
                     title: "Services",
-                    kind: "optional",
                     cell: ({ services }) => <Name text={services.join(", ")} />,
                   },
                   { title: "Size", cell: ({ size }) => <span class="amount">{sizeText(size)}</span> },
                   {
                     title: "Present on",
-                    kind: "optional",
                     cell: ({ hosts }) => plural(hosts.length, "machine"),
                   },
                 ]}

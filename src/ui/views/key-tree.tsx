@@ -1,18 +1,19 @@
 /** The two ways to find a key. Both load only what they show, so the size of the store does not matter. */
 import type { JSX } from "preact";
 import { useEffect, useState } from "preact/hooks";
-import { type ApiError, asApiError } from "../api.ts";
-import { linkTo } from "../cluster.ts";
+import { linkToKey } from "../cluster.ts";
 import { Icon } from "../components/icon.tsx";
 import { Empty, Loaded } from "../components/layout.tsx";
-import { sleep, usePoll } from "../live.ts";
-import { keyText } from "../model/keys.ts";
+import { pauseAfter, sleep, usePoll, useStream } from "../live.ts";
+import { bytesOf, hasText, keyText } from "../model/keys.ts";
 import { plural } from "../model/text.ts";
 import { listFolder, listKeys } from "../store.ts";
 
 const pageEntries = 50;
 const matchesMax = 100;
 const scanKeys = 2000;
+const typingMs = 200;
+const periodMs = 2000;
 
 interface Props {
   readonly prefixes: readonly string[];
@@ -72,7 +73,9 @@ function Entries({
   from: string;
   selected: string | null;
 }): JSX.Element {
-  const live = usePoll(from, 2000, (signal) => listFolder(prefix, from, pageEntries, signal));
+  const live = usePoll(from, 2000, (signal) => listFolder(prefix, from, pageEntries, signal), {
+    isLocal: true,
+  });
   const [showsNext, setShowsNext] = useState(false);
   if (!live.data)
     return (
@@ -120,59 +123,72 @@ function Leaf({
 }): JSX.Element {
   return (
     <li>
-      <a href={linkTo("keys", name)} aria-current={name === selected ? "true" : undefined}>
+      <a href={linkToKey(name)} aria-current={name === selected ? "true" : undefined}>
         {keyText(label)}
       </a>
     </li>
   );
 }
 
+interface Found {
+  readonly matches: readonly string[];
+  readonly scanned: number;
+  readonly isDone: boolean;
+}
+
 /** The store can only search by prefix. Those matches come first, and then a scan of all names finds the others. */
+async function* search(
+  prefixes: readonly string[],
+  text: string,
+  signal: AbortSignal,
+): AsyncGenerator<Found> {
+  const start = bytesOf(text);
+  const isReadable = prefixes.some((prefix) => start.startsWith(prefix));
+  const matches = new Set(isReadable ? (await listKeys(start, start, matchesMax, signal)).keys : []);
+  let scanned = 0;
+  for (const prefix of prefixes) {
+    for (let from: string | null = prefix; from !== null && matches.size < matchesMax; ) {
+      yield { matches: [...matches], scanned, isDone: false };
+      const { keys, more } = await listKeys(prefix, from, scanKeys, signal);
+      for (const key of keys) if (matches.size < matchesMax && hasText(key, text)) matches.add(key);
+      scanned += keys.length;
+      from = more ? `${keys.at(-1)}\0` : null;
+    }
+  }
+  yield { matches: [...matches], scanned, isDone: true };
+}
+
+/** It repeats the search, so that the results follow the store. The parent replaces it when the text changes. */
 export function KeySearch({ prefixes, text, selected }: Props & { text: string }): JSX.Element {
-  const [state, setState] = useState({ matches: [] as string[], scanned: 0, isDone: false });
-  const [error, setError] = useState<ApiError | undefined>();
-  // The parent replaces this component when the text changes.
-  useEffect(() => {
-    const ended = new AbortController();
-    const { signal } = ended;
-    const search = async (): Promise<void> => {
-      await sleep(200);
-      const isReadable = prefixes.some((prefix) => text.startsWith(prefix));
-      const matches = new Set(isReadable ? (await listKeys(text, text, matchesMax, signal)).keys : []);
-      let scanned = 0;
-      for (const prefix of prefixes) {
-        for (let from: string | null = prefix; from !== null && matches.size < matchesMax; ) {
-          setState({ matches: [...matches], scanned, isDone: false });
-          const { keys, more } = await listKeys(prefix, from, scanKeys, signal);
-          for (const key of keys) if (matches.size < matchesMax && key.includes(text)) matches.add(key);
-          scanned += keys.length;
-          from = more ? `${keys.at(-1)}\0` : null;
-        }
+  const [found, setFound] = useState<Found>({ matches: [], scanned: 0, isDone: false });
+  const error = useStream(text, async (signal, connected) => {
+    await sleep(typingMs);
+    for (;;) {
+      const start = performance.now();
+      for await (const next of search(prefixes, text, signal)) {
+        // A complete result stays until the next one is complete.
+        setFound((old) => (old.isDone && !next.isDone ? old : next));
+        if (next.isDone) connected();
       }
-      setState({ matches: [...matches], scanned, isDone: true });
-    };
-    search().catch((thrown) => signal.aborted || setError(asApiError(thrown)));
-    return () => ended.abort();
-  }, []);
-  const { matches, scanned, isDone } = state;
-  const result =
-    matches.length === matchesMax
-      ? `The first ${matchesMax} matches`
-      : `${matches.length || "No"} ${matches.length === 1 ? "match" : "matches"}`;
+      await sleep(pauseAfter(performance.now() - start, periodMs));
+    }
+  });
   return (
     <>
       <p class="muted" role="status">
-        {error
-          ? `The search failed: ${error.message}`
-          : isDone
-            ? result
-            : `Searched ${plural(scanned, "key")}\u2026`}
+        {error ? `The search failed, and is being repeated: ${error.message}` : resultText(found)}
       </p>
       <ul>
-        {matches.map((key) => (
+        {found.matches.map((key) => (
           <Leaf key={key} name={key} label={key} selected={selected} />
         ))}
       </ul>
     </>
   );
+}
+
+function resultText({ matches: { length }, scanned, isDone }: Found): string {
+  if (!isDone) return `Searched ${plural(scanned, "key")}\u2026`;
+  if (length === matchesMax) return `The first ${matchesMax} matches`;
+  return length === 1 ? "1 match" : `${length || "No"} matches`;
 }

@@ -1,9 +1,10 @@
 /** One key: its value, lease and history. */
 import type { JSX } from "preact";
-import { useState } from "preact/hooks";
+import { useLayoutEffect, useRef, useState } from "preact/hooks";
 import { binarySizeText } from "../../base/size-text.ts";
 import { Action } from "../components/action.tsx";
-import { Card, Diff, Empty, Facts, Loaded, Meter, Notice } from "../components/layout.tsx";
+import { Card, Diff, Empty, Facts, Hint, Loaded, Meter, Notice } from "../components/layout.tsx";
+import { useIsUncertain } from "../freshness.ts";
 import { useNow, usePoll } from "../live.ts";
 import { bytesOf, isSecret, keyText, showValue } from "../model/keys.ts";
 import { lineDiff } from "../model/line-diff.ts";
@@ -13,34 +14,48 @@ import { changeKey, getKey, historyOf, type KeyValue, leaseOf } from "../store.t
 const versionsMax = 10;
 
 export function Key({ name, mayEdit }: { name: string; mayEdit: boolean }): JSX.Element {
-  const live = usePoll<readonly KeyValue[]>(name, 1000, async (signal, previous) => {
-    const latest = await getKey(name, 0, signal);
-    if (latest === null) return [];
-    if (latest.modRevision === previous?.[0]?.modRevision) return previous;
-    return isSecret(name) ? [latest] : historyOf(latest, versionsMax + 1, signal);
-  });
-  /** The edit, and the version that it started from. */
-  const [draft, setDraft] = useState<{ text: string; base: KeyValue } | null>(null);
+  const live = usePoll<readonly KeyValue[]>(
+    name,
+    1000,
+    async (signal, previous) => {
+      const latest = await getKey(name, 0, signal);
+      if (latest === null) return [];
+      if (latest.modRevision === previous?.[0]?.modRevision) return previous;
+      return isSecret(name) ? [latest] : historyOf(latest, versionsMax + 1, signal);
+    },
+    { isLocal: true },
+  );
+  /** The edit, and the version that it replaces. That is null if the key has been deleted. */
+  const [draft, setDraft] = useState<{ text: string; base: KeyValue | null } | null>(null);
+  const isUncertain = useIsUncertain();
+  const editor = useRef<HTMLTextAreaElement>(null);
+  const editButton = useRef<HTMLButtonElement>(null);
+  const hasEdited = useRef(false);
+  useLayoutEffect(() => {
+    hasEdited.current ||= draft !== null;
+    if (hasEdited.current) (draft ? editor : editButton).current?.focus();
+  }, [draft === null, draft?.base]);
   const current = live.data?.[0];
   const shown = current && showValue(name, current.value);
   const save = async (): Promise<void> => {
     await changeKey(name, draft!.base, bytesOf(draft!.text));
     setDraft(null);
   };
-  const original = draft && showValue(name, draft.base.value).text;
+  const original = draft?.base ? showValue(name, draft.base.value).text : "";
+  const hasConflict = draft !== null && draft.base?.modRevision !== current?.modRevision;
   const actions = draft ? (
     <>
-      <button type="button" onClick={() => setDraft(null)}>
+      <button key="discard" type="button" onClick={() => setDraft(null)}>
         Discard
       </button>
       <Action
         label="Save"
         question={`Change ${keyText(name)}?`}
         look="primary"
-        disabled={draft.text === original}
+        disabled={hasConflict || (draft.base !== null && draft.text === original)}
         run={save}
       >
-        <Diff lines={lineDiff(original!, draft.text)} />
+        <Diff lines={lineDiff(original, draft.text)} />
       </Action>
     </>
   ) : (
@@ -58,7 +73,12 @@ export function Key({ name, mayEdit }: { name: string; mayEdit: boolean }): JSX.
           <p>Clients that watch this key see the deletion at once.</p>
         </Action>
         {shown!.note === null && (
-          <button type="button" onClick={() => setDraft({ text: shown!.text, base: current })}>
+          <button
+            key="edit"
+            ref={editButton}
+            type="button"
+            onClick={() => setDraft({ text: shown!.text, base: current })}
+          >
             Edit
           </button>
         )}
@@ -68,8 +88,25 @@ export function Key({ name, mayEdit }: { name: string; mayEdit: boolean }): JSX.
   return (
     <>
       <Card title={keyText(name)} actions={actions}>
+        {isUncertain && current && (
+          <Notice tone="warn" title="This value may be outdated">
+            The connected server cannot confirm that its copy is current.
+          </Notice>
+        )}
+        {hasConflict && (
+          <div class="conflict">
+            <Notice tone="warn" title={`Another client has ${current ? "changed" : "deleted"} this key`}>
+              Your draft is kept. Add what you need from this change, and continue.
+            </Notice>
+            <Diff lines={lineDiff(original, shown?.text ?? "")} />
+            <button type="button" onClick={() => setDraft({ ...draft, base: current ?? null })}>
+              Continue with my draft
+            </button>
+          </div>
+        )}
         {draft && (
           <textarea
+            ref={editor}
             aria-label="Value"
             rows={10}
             spellcheck={false}
@@ -140,7 +177,10 @@ function History({ versions }: { versions: readonly KeyValue[] }): JSX.Element {
         );
       })}
       {versions.length <= versionsMax && versions.at(-1)!.version > 1 && (
-        <Empty title="Earlier versions have been compacted" />
+        <Hint title="Earlier versions have been compacted" />
+      )}
+      {versions.length > versionsMax && versions.at(-1)!.version > 1 && (
+        <Hint title={`Only the last ${versionsMax} changes are shown`} />
       )}
     </Card>
   );

@@ -1,22 +1,45 @@
 /** What runs where, and what each machine uses and has reserved. */
 import type { JSX } from "preact";
+import { type HostDrain, undrainEffect } from "../../apps/spec/drain.ts";
 import type { HostUsage } from "../../apps/usage/core/views.ts";
+import { localTimeText } from "../../base/duration.ts";
 import type { Resources } from "../../status/document.ts";
 import { drainingKey } from "../../units/core/report.ts";
 import { call } from "../api.ts";
 import { type Cluster, linkTo } from "../cluster.ts";
 import { Action } from "../components/action.tsx";
-import { Badge, Card, Empty, Facts, NameLink, Page } from "../components/layout.tsx";
+import {
+  Badge,
+  Card,
+  Current,
+  Empty,
+  Facts,
+  Loaded,
+  NameLink,
+  Notice,
+  Page,
+  StrongName,
+  useFirst,
+} from "../components/layout.tsx";
 import { Table } from "../components/table.tsx";
+import { useIsUncertain } from "../freshness.ts";
+import { useRoute } from "../live.ts";
 import { type Host, hostsOf, worstFirst } from "../model/states.ts";
-import { count, plural, visible } from "../model/text.ts";
+import { ago, count, sentence, visible } from "../model/text.ts";
+import { lossOf } from "../model/verdict.ts";
+import { ProblemsOf, useProblems } from "./problems.tsx";
 import { UnitTable } from "./units.tsx";
 import { Amount, Cpu, cpuText, Memory, sizeText, UsageCharts, useUsage } from "./usage.tsx";
+import { VolumesOf } from "./volumes.tsx";
 
 export function Machines({ status, mayOperate }: Cluster): JSX.Element {
   const measured = new Map(useUsage()?.hosts.map((host) => [host.machineId, host]));
+  const isUncertain = useIsUncertain();
   return (
-    <Page title="Machines">
+    <Page
+      title="Machines"
+      actions={status.quorum && !isUncertain && <span class="muted">{visible(status.quorum.text)}</span>}
+    >
       <div class="card">
         <Table
           label="machines"
@@ -38,11 +61,15 @@ export function Machines({ status, mayOperate }: Cluster): JSX.Element {
                 </>
               ),
             },
-            { title: "Status", cell: ({ state }) => <Badge {...state} /> },
+            {
+              title: "Status",
+              cell: ({ state }) => <Badge {...state} />,
+              note: (host) => (isUncertain ? null : remarksOf(host)),
+            },
             { title: "CPUs used", cell: ({ id }) => <Cpu of={measured.get(id)} /> },
-            { title: "Memory used", kind: "optional", cell: ({ id }) => <Memory of={measured.get(id)} /> },
-            { title: "Fullest disk", kind: "optional", cell: ({ id }) => fullestDisk(measured.get(id)) },
-            { title: "Units", kind: "optional", cell: ({ machine }) => machine && count(machine.units) },
+            { title: "Memory used", cell: ({ id }) => <Memory of={measured.get(id)} /> },
+            { title: "Fullest disk", cell: ({ id }) => fullestDisk(measured.get(id)) },
+            { title: "Units", cell: ({ machine }) => machine && <Current>{count(machine.units)}</Current> },
             mayOperate && { title: "Actions", kind: "end", cell: (host) => <Drain {...host} /> },
           ]}
         />
@@ -55,10 +82,12 @@ export function Machine({ id, ...cluster }: Cluster & { id: string }): JSX.Eleme
   const parent = ["Machines", linkTo("machines")] as const;
   const host = hostsOf(cluster.status).find((each) => each.id === id);
   const usage = useUsage();
+  const problems = useProblems();
+  const isUncertain = useIsUncertain();
   const measured = usage?.hosts.find(({ machineId }) => machineId === id);
   if (!host)
     return (
-      <Page title="Not found" parent={parent}>
+      <Page title="Machine" parent={parent}>
         <Empty title="The cluster has no such machine">It may have left or been removed.</Empty>
       </Page>
     );
@@ -69,8 +98,25 @@ export function Machine({ id, ...cluster }: Cluster & { id: string }): JSX.Eleme
       state={host.state}
       actions={cluster.mayOperate && <Drain {...host} />}
     >
+      <ProblemsOf
+        live={problems}
+        {...cluster}
+        includes={({ subject, project }) => project === null && subject === host.name}
+      />
+      {host.drain && !isUncertain && <DrainCard {...host.drain} />}
+      {host.needsReboot && !isUncertain && (
+        <Notice tone="warn" title={`${host.name} needs a reboot`}>
+          Run <code>agent machine reboot {visible(host.name)}</code>.
+        </Notice>
+      )}
       <Facts
         facts={[
+          [
+            "Last contact",
+            host.state.tone === "bad" || host.state.label === "suspect"
+              ? lastContact(host, lossOf(host.name, problems.data?.problems)?.since)
+              : null,
+          ],
           ["Role", host.role],
           ["Address", visible(host.address)],
           ["Version", visible(host.version) || null],
@@ -79,7 +125,10 @@ export function Machine({ id, ...cluster }: Cluster & { id: string }): JSX.Eleme
           ["Fullest disk", fullestDisk(measured)],
         ]}
       />
-      {host.machine && <UsageCharts of={{ host: id }} usage={usage} mayOperate={cluster.mayOperate} />}
+      <VolumesOf includes={({ machineId }) => machineId === id} />
+      {host.role !== "witness" && (
+        <UsageCharts of={{ host: id }} usage={usage} mayOperate={cluster.mayOperate} />
+      )}
       <Card title="Units and replicas">
         <UnitTable
           {...cluster}
@@ -91,6 +140,40 @@ export function Machine({ id, ...cluster }: Cluster & { id: string }): JSX.Eleme
         <div class="code">{visible(`machine ID: ${id}\n${metadataOf(host)}`.trim())}</div>
       </Card>
     </Page>
+  );
+}
+
+function remarksOf({ drain, needsReboot }: Host): string {
+  return [drain?.text, needsReboot && "needs a reboot"].filter(Boolean).join("; ");
+}
+
+/** A new leader counts from its own start, while the problem keeps its time. */
+function lastContact({ lastContactMs }: Host, lostAt = Number.POSITIVE_INFINITY): string {
+  const time = lastContactMs === null ? lostAt : Math.min(lostAt, Date.now() - lastContactMs);
+  if (time === Number.POSITIVE_INFINITY) return "unknown";
+  return `${localTimeText(time).slice(0, -3)}, ${ago(time, Date.now())}`;
+}
+
+function DrainCard({ operation, text, maySwitchOff, moving, stays }: HostDrain): JSX.Element {
+  const link = operation !== null && (
+    <a href={linkTo("operations", String(operation))}>Operation {operation}</a>
+  );
+  return (
+    <Card title="Drain" actions={link}>
+      <Notice tone={maySwitchOff ? "good" : "warn"} title={text} />
+      <Table
+        label="units that have not left"
+        rows={[
+          ...stays.map(({ unit, reason }) => ({ unit, text: `stays: ${reason}` })),
+          ...moving.map(({ unit, waitsFor }) => ({ unit, text: waitsFor ? `waits: ${waitsFor}` : "moving" })),
+        ]}
+        keyOf={({ unit }) => unit}
+        columns={[
+          { title: "Unit", cell: ({ unit }) => <StrongName text={unit} /> },
+          { title: "State", cell: (row) => visible(sentence(row.text)) },
+        ]}
+      />
+    </Card>
   );
 }
 
@@ -120,14 +203,37 @@ function Drain({ id, name, machine }: Host): JSX.Element | null {
     });
   return machine.draining ? (
     <Action label="Undrain" question={`Undrain ${name}?`} run={() => patch("remove")}>
-      <p>The machine accepts units again. Those that have moved stay where they are.</p>
+      <p>The machine accepts units again. {undrainEffect}</p>
     </Action>
   ) : (
     <Action label="Drain" question={`Drain ${name}?`} look="danger" run={() => patch("add")}>
-      <p>
-        The machine has {plural(machine.units, "unit")}. It accepts no new ones, and those that fit elsewhere
-        move.
-      </p>
+      <p>The machine accepts no new units, and those that fit elsewhere move.</p>
+      <Staying id={id} />
     </Action>
+  );
+}
+
+const stayingMax = 6;
+
+/** The replicas that a drain would leave on the machine. */
+function Staying({ id }: { id: string }): JSX.Element {
+  const live = useRoute("GET /argosy/v1/machines/:id/replicas", 5000, { params: { id } });
+  const [shown, showAll] = useFirst(
+    live.data?.replicas.filter(({ tiedBy }) => tiedBy !== null) ?? [],
+    stayingMax,
+  );
+  return (
+    <Loaded live={live}>
+      {() => (
+        <>
+          {shown.map(({ unit, tiedBy }) => (
+            <p key={unit} class="consequence">
+              {visible(`${unit} stays: ${tiedBy}`)}
+            </p>
+          ))}
+          {showAll}
+        </>
+      )}
+    </Loaded>
   );
 }

@@ -16,10 +16,15 @@ const drawnMax = 12;
 const checkedMax = 64;
 
 export function Network({ status, mayOperate }: Cluster): JSX.Element {
-  const live = usePoll("network", 2000, async (signal) => ({
-    report: await call("GET /argosy/v1/network", { signal }),
-    metrics: await call("GET /metrics", { signal }),
-  }));
+  const live = usePoll(
+    "network",
+    2000,
+    async (signal) => ({
+      report: await call("GET /argosy/v1/network", { signal }),
+      metrics: await call("GET /metrics", { signal }),
+    }),
+    { isLocal: true },
+  );
   const [checks, setChecks] = useState<readonly PeerCheck[]>([]);
   const [isChecking, setChecking] = useState(false);
   const [problem, setProblem] = useState<string | null>(null);
@@ -42,6 +47,7 @@ export function Network({ status, mayOperate }: Cluster): JSX.Element {
   const action = mayOperate && tunnels.length > 0 && (
     <button type="button" disabled={isChecking} onClick={check}>
       {isChecking ? "Checking\u2026" : "Check path MTU"}
+      {tunnels.length > checkedMax && ` (the first ${checkedMax})`}
     </button>
   );
   return (
@@ -101,10 +107,9 @@ export function Network({ status, mayOperate }: Cluster): JSX.Element {
                       cell: ({ name }) => <strong>{visible(name)}</strong>,
                       note: ({ advice }) => advice,
                     },
-                    { title: "Status", cell: ({ state }) => <Badge {...state} /> },
+                    { title: "Status", cell: ({ state }) => <Badge {...state} isLocal /> },
                     {
                       title: "Subnet",
-                      kind: "optional",
                       cell: ({ subnet }) => <span class="mono">{subnet}</span>,
                     },
                     { title: "Round trip", cell: roundTrip },
@@ -129,7 +134,7 @@ function roundTrip({ roundTripMs }: Tunnel): string {
   return roundTripMs === null ? "" : `${count(roundTripMs)} ms`;
 }
 
-/** This host, with its peers in a column on each side, or on one side where space is short. The table has the same facts as text. */
+/** This host, with its peers in a column on each side. The table has the same facts as text. */
 function Picture({
   name,
   subnet,
@@ -140,7 +145,7 @@ function Picture({
   tunnels: readonly Tunnel[];
 }): JSX.Element {
   const rowHeight = 72;
-  const sides = tunnels.length > 1 && innerWidth > 760 ? 2 : 1;
+  const sides = tunnels.length > 1 ? 2 : 1;
   const rowsOn = (side: number): number => Math.ceil((tunnels.length - side) / sides);
   const height = rowsOn(0) * rowHeight + 32;
   const middle = height / 2;

@@ -1,28 +1,48 @@
 /** The running and recent operations, and the steps of one. */
 import type { JSX } from "preact";
-import { useState } from "preact/hooks";
 import {
   isActive,
   type OperationSummary,
   type OperationView,
   operationLimits,
 } from "../../apps/operations/core/records.ts";
+import type { RolloutResult } from "../../apps/services/core/project-operations.ts";
+import { defaultProject, projectOf } from "../../apps/spec/names.ts";
+import type { TaskProgress } from "../../apps/volumes/core/views.ts";
+import { localTimeText } from "../../base/duration.ts";
 import { call } from "../api.ts";
 import { type Cluster, linkTo } from "../cluster.ts";
 import { Action } from "../components/action.tsx";
-import { Badge, Card, Empty, Loaded, NameLink, Notice, Page } from "../components/layout.tsx";
+import {
+  Badge,
+  type BadgeProps,
+  Card,
+  Empty,
+  Facts,
+  Loaded,
+  Name,
+  NameLink,
+  Notice,
+  Page,
+} from "../components/layout.tsx";
 import { Table } from "../components/table.tsx";
-import { useRoute, useStream } from "../live.ts";
-import { type State, stateOf } from "../model/states.ts";
-import { ago, sentence, visible } from "../model/text.ts";
+import { useRoute } from "../live.ts";
+import type { Period } from "../model/chart.ts";
+import { stateOf } from "../model/states.ts";
+import { ago, duration, sentence, serverText, visible } from "../model/text.ts";
+import { PeriodEvents, PeriodLogs } from "./period.tsx";
 import { sizeText } from "./usage.tsx";
 
-function operationState(operation: OperationSummary): State {
-  return isActive(operation) ? { label: operation.state, tone: "busy" } : stateOf(operation.state);
+/** An event is recorded a moment before or after the step of the operation that it belongs to. */
+const marginMs = 500;
+
+function operationState(operation: OperationSummary): BadgeProps {
+  const { state } = operation;
+  return isActive(operation) ? { label: state, tone: "busy" } : { ...stateOf(state), isFinal: true };
 }
 
 function detailOf({ problem, step, bytes }: OperationSummary): string {
-  return visible(problem ?? (bytes ? `${step}, ${sizeText(bytes)}` : (step ?? "")));
+  return serverText(problem ?? (bytes ? `${step}, ${sizeText(bytes)}` : (step ?? "")));
 }
 
 function Cancel({ id, kind, subject, state }: OperationSummary): JSX.Element | null {
@@ -66,9 +86,9 @@ export function Operations({ mayOperate }: Cluster): JSX.Element {
                   ),
                 },
                 { title: "State", cell: (each) => <Badge {...operationState(each)} /> },
-                { title: "Detail", kind: "optional", cell: detailOf },
-                { title: "User", kind: "optional", cell: ({ user = "" }) => visible(user) },
-                { title: "Started", kind: "optional", cell: ({ startedAt }) => ago(startedAt, Date.now()) },
+                { title: "Detail", cell: detailOf },
+                { title: "User", cell: ({ user = "" }) => visible(user) },
+                { title: "Started", cell: ({ startedAt }) => ago(startedAt, Date.now()) },
                 mayOperate && { title: "Actions", kind: "end", cell: (each) => <Cancel {...each} /> },
               ]}
             />
@@ -79,42 +99,97 @@ export function Operations({ mayOperate }: Cluster): JSX.Element {
   );
 }
 
-export function Operation({ id, mayOperate }: Cluster & { id: string }): JSX.Element {
-  const [data, setData] = useState<OperationView>();
-  const error = useStream(id, async (signal, connected) => {
-    for (let seen: OperationView | undefined; ; connected()) {
-      const query = { after: seen?.cursor, wait: operationLimits.waitMs };
-      seen = await call("GET /argosy/v1/operations/:id", { params: { id }, query, signal });
-      setData(seen);
-    }
-  });
+export function Operation({ id, ...cluster }: Cluster & { id: string }): JSX.Element {
+  const live = useRoute("GET /argosy/v1/operations/:id", 1000, { params: { id } });
+  const { data } = live;
   return (
     <Page
       title={`Operation ${id}`}
       parent={["Operations", linkTo("operations")]}
       state={data && operationState(data)}
-      actions={mayOperate && data && <Cancel {...data} />}
+      actions={cluster.mayOperate && data && <Cancel {...data} />}
     >
-      <Loaded live={{ data, error: error ?? undefined }}>
-        {(view) => (
-          <>
-            {view.problem && <Notice tone={view.state === "failed" ? "bad" : "warn"} title={view.problem} />}
-            <Card title={visible(`${sentence(view.kind)} ${view.subject}`)}>
-              <ul class="feed">
-                <li>
-                  {visible(
-                    `Started ${ago(view.startedAt, Date.now())}${view.user ? ` by ${view.user}` : ""}`,
-                  )}
-                </li>
-                {view.log.map((line, at) => (
-                  <li key={at}>{visible(line)}</li>
-                ))}
-                {view.step && <li class="muted">{detailOf(view)}</li>}
-              </ul>
-            </Card>
-          </>
-        )}
-      </Loaded>
+      <Loaded live={live}>{(view) => <Details {...cluster} view={view} />}</Loaded>
     </Page>
+  );
+}
+
+function Details({ view, mayOperate, services }: Cluster & { view: OperationView }): JSX.Element {
+  const { kind, subject, project, user, state, startedAt, finishedAt, problem, step, log } = view;
+  const { task, deployed = [] } = (view.result ?? {}) as Partial<TaskProgress & RolloutResult>;
+  const period = {
+    since: startedAt - marginMs,
+    ...(finishedAt !== null && { until: finishedAt + marginMs }),
+  };
+  const own = services.data?.map(({ name }) => name).filter((name) => projectOf(name) === project) ?? [];
+  const sources = project === defaultProject ? subject.split(",") : [`project:${project}`, ...own];
+  return (
+    <>
+      {problem && <Notice tone={state === "failed" ? "bad" : "warn"} title={problem} />}
+      <Facts
+        facts={[
+          [
+            sentence(`${kind} of`),
+            project ? (
+              <NameLink key="subject" href={linkTo("projects", project)} text={subject} />
+            ) : (
+              <Name key="subject" text={subject} />
+            ),
+          ],
+          ["User", user && visible(user)],
+          ["To machine", task ? visible(task.host) : null],
+          ["Volumes", task ? visible(task.volumes.join(", ")) : null],
+          ["Started", localTimeText(startedAt)],
+          ["Ended", finishedAt && localTimeText(finishedAt)],
+          ["Duration", duration((finishedAt ?? Date.now()) - startedAt)],
+        ]}
+      />
+      {(log.length > 0 || step) && (
+        <Card title="Progress">
+          <ul class="feed">
+            {log.map((line, at) => (
+              <li key={at}>{serverText(line)}</li>
+            ))}
+            {log.length === operationLimits.logLines && <li class="muted">Later lines were not recorded.</li>}
+            {step && <li class="muted">{detailOf(view)}</li>}
+          </ul>
+        </Card>
+      )}
+      {deployed.length > 0 && (
+        <Card title="Deployed">
+          <Table
+            label="deployed services"
+            rows={deployed}
+            keyOf={({ name }) => name}
+            columns={[
+              {
+                title: "Service",
+                cell: ({ name }) => <NameLink href={linkTo("services", name)} text={name} />,
+              },
+              { title: "Version", cell: ({ version }) => version },
+              { title: "Machines", cell: ({ hosts }) => visible(hosts.join(", ")) },
+            ]}
+          />
+        </Card>
+      )}
+      {project !== null && <Steps project={project} period={period} />}
+      {mayOperate && project !== null && state === "failed" && (kind === "deploy" || kind === "rollback") && (
+        <Card title="Log during the operation">
+          <PeriodLogs period={{ since: period.since, until: period.until! }} sources={sources} />
+        </Card>
+      )}
+    </>
+  );
+}
+
+/** The events say what happened to each replica and volume, and on which host. */
+function Steps({ project, period }: { project: string; period: Partial<Period> }): JSX.Element {
+  const live = useRoute("GET /argosy/v1/events", period.until ? 10_000 : 1000, {
+    query: { project, ...period },
+  });
+  return (
+    <Card title="Steps">
+      <Loaded live={live}>{({ events }) => <PeriodEvents events={events} showsSubject />}</Loaded>
+    </Card>
   );
 }

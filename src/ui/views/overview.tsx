@@ -1,53 +1,72 @@
-/** The first page: what needs attention, the projects with their URLs, and the cluster's usage. */
+/** The first page: recent outages, what needs attention, the projects with their addresses, and the cluster's usage. */
 import type { JSX } from "preact";
 import { type Cluster, linkTo } from "../cluster.ts";
 import { Icon } from "../components/icon.tsx";
-import { Advice, Empty, Loaded, Page } from "../components/layout.tsx";
-import { type Live, useRoute } from "../live.ts";
+import { Empty, Loaded, Page, UnknownCard, useFirst } from "../components/layout.tsx";
+import { useHasLeader, useIsUncertain } from "../freshness.ts";
+import type { Live } from "../live.ts";
 import { projectsOf } from "../model/projects.ts";
 import { hostsOf } from "../model/states.ts";
 import { count, plural, visible } from "../model/text.ts";
-import { type Finding, verdictOf } from "../model/verdict.ts";
+import { findingsOf, lossOf, verdictOf } from "../model/verdict.ts";
 import { Events } from "./events.tsx";
+import { Findings, Outages, Planned, useProblems } from "./problems.tsx";
 import { ProjectCard, useProjects } from "./project.tsx";
 import { useRoutes } from "./routes.tsx";
 import { UsageCharts, useUsage } from "./usage.tsx";
 
-const findingsMax = 8;
 const projectsMax = 12;
 
 export function Overview({ status, services, mayOperate }: Cluster): JSX.Element {
-  const problems = useRoute("GET /argosy/v1/problems", 2000);
+  const overview = useProblems();
   const routes = useRoutes();
   const summaries = useProjects();
   const usage = useUsage();
-  // Without a leader these lists only time out, and the verdict must not wait for that.
-  if (status.cluster.leader !== null && [services, problems].some(({ data, error }) => !data && !error))
+  const isUncertain = useIsUncertain();
+  const hasLeader = useHasLeader();
+  const [projects, showAll] = useFirst(
+    projectsOf(services.data ?? [], summaries, routes.data?.routes),
+    projectsMax,
+  );
+  if ([services, overview, routes].some(({ data, error }) => !data && !error))
     return <Loaded live={{}}>{() => null}</Loaded>;
-  const { tone, headline, findings } = verdictOf(status, {
-    problems: listOf(problems, problems.data?.problems),
-    services: listOf(services, services.data),
-    routes: listOf(routes, routes.data?.routes),
+  const current = <Data,>({ data, error }: Live<Data>): Data | undefined =>
+    error || isUncertain ? undefined : data;
+  const problems = current(overview)?.problems;
+  // Without a leader, the status itself is still current.
+  const known = isUncertain && hasLeader ? { ...status, findings: { problems: [], warnings: [] } } : status;
+  const { tone, headline } = verdictOf(known, {
+    problems,
+    services: current(services),
+    routes: current(routes)?.routes,
   });
-  const projects = projectsOf(services.data ?? [], summaries, routes.data?.routes);
+  const findings = findingsOf(known, problems);
   const hosts = hostsOf(status);
+  const up = hosts.filter(
+    ({ name, state }) => state.tone !== "bad" && state.tone !== "warn" && !lossOf(name, problems),
+  );
   return (
     <Page
       title="Overview"
       actions={
         <a href={linkTo("machines")}>
-          {count(hosts.filter(({ state }) => state.tone !== "bad" && state.tone !== "warn").length)} of{" "}
-          {plural(hosts.length, "machine")} up
+          {isUncertain
+            ? plural(hosts.length, "machine")
+            : `${count(up.length)} of ${plural(hosts.length, "machine")} up`}
         </a>
       }
     >
+      <Outages outages={overview.data?.outages ?? []} />
       <section class={`card verdict ${tone}`}>
         <h2 aria-live="polite">
           <Icon name={tone} />
           {visible(headline)}
         </h2>
-        {findings.length > 0 && <Findings findings={findings} />}
+        {findings.length > 0 && <Findings findings={findings} status={status} mayOperate={mayOperate} />}
       </section>
+      {hasLeader && <UnknownCard title="Problems" live={overview} />}
+      <Planned planned={current(overview)?.planned ?? []} />
+      <UnknownCard title="Projects" live={services} />
       {services.data?.length === 0 && (
         <div class="card">
           <Empty title="No applications yet">
@@ -57,43 +76,14 @@ export function Overview({ status, services, mayOperate }: Cluster): JSX.Element
       )}
       {projects.length > 0 && (
         <div class="projects">
-          {projects.slice(0, projectsMax).map((project) => (
-            <ProjectCard key={project.name} project={project} usage={usage} />
+          {projects.map((project) => (
+            <ProjectCard key={project.name} project={project} usage={usage} hosts={status.hosts} />
           ))}
         </div>
       )}
-      {projects.length > projectsMax && (
-        <p>
-          <a href={linkTo("services")}>And {plural(projects.length - projectsMax, "more project")}</a>
-        </p>
-      )}
+      {showAll}
       <UsageCharts title="Usage of all machines" of={{}} usage={usage} mayOperate={mayOperate} />
       <Events />
     </Page>
-  );
-}
-
-function listOf<Item>({ error }: Live<unknown>, items: readonly Item[] = []): readonly Item[] | string {
-  return error?.message ?? items;
-}
-
-function Findings({ findings }: { findings: readonly Finding[] }): JSX.Element {
-  return (
-    <ul>
-      {findings.slice(0, findingsMax).map(({ tone, problem, advice, link }) => (
-        <li key={problem} class={tone}>
-          {link ? <a href={link}>{visible(problem)}</a> : <strong>{visible(problem)}</strong>}
-          <p>
-            <Advice text={advice} />
-          </p>
-        </li>
-      ))}
-      {findings.length > findingsMax && (
-        <li class="idle">
-          And {count(findings.length - findingsMax)} more. The lists of services, units and machines show
-          problems first.
-        </li>
-      )}
-    </ul>
   );
 }

@@ -1,22 +1,19 @@
 /** What happened in a period that is selected in the charts: its events, and its logs. */
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
-import type { LogRecord } from "../../apps/logs/core/records.ts";
 import type { ServiceEvent } from "../../apps/services/core/views.ts";
 import { defaultProject, exactName } from "../../apps/spec/names.ts";
 import { localTimeText } from "../../base/duration.ts";
-import { call, stream } from "../api.ts";
+import { call } from "../api.ts";
 import type { Mark } from "../components/chart.tsx";
-import { Card, Empty, Loaded, Notice } from "../components/layout.tsx";
+import { Card, Empty, Loaded, Notice, Notices } from "../components/layout.tsx";
 import { usePoll, useRoute } from "../live.ts";
 import type { Period } from "../model/chart.ts";
-import { sentence } from "../model/text.ts";
 import type { Subject } from "../model/usage.ts";
 import { EventList } from "./events.tsx";
-import { LogLines } from "./logs.tsx";
+import { LogLines, linesMax, noLinesText, useExcerpt } from "./logs.tsx";
 
 const eventsMax = 200;
-const linesMax = 500;
 const marksMax = 5000;
 /** A period may end in the future, and a host may have been unreachable. */
 const reloadMs = 60_000;
@@ -90,7 +87,7 @@ export function PeriodCard({ of, period, services, mayOperate, onChange }: Perio
   );
 }
 
-function PeriodEvents({
+export function PeriodEvents({
   events,
   showsSubject,
 }: {
@@ -109,30 +106,17 @@ function PeriodEvents({
       )}
       {/* biome-ignore lint/a11y/noNoninteractiveTabindex: a region that scrolls must be reachable by keyboard */}
       <section class="period-events" aria-label="Events of the period" tabIndex={0}>
-        <EventList
-          events={shown}
-          showsSubject={showsSubject}
-          timeText={(time) => new Date(time).toLocaleString(undefined, timeStyle)}
-        />
+        <EventList events={shown} showsSubject={showsSubject} timeText={localTimeText} />
       </section>
     </>
   );
 }
 
-function PeriodLogs({ period, sources }: { period: Period; sources: readonly string[] }): JSX.Element {
+export function PeriodLogs({ period, sources }: { period: Period; sources: readonly string[] }): JSX.Element {
   const [chosen, setChosen] = useState("");
   const [grep, setGrep] = useState("");
   const name = sources.includes(chosen) ? chosen : sources[0]!;
-  const input = { params: { name }, query: { ...period, lines: linesMax, ...(grep && { grep }) } };
-  const live = usePoll(JSON.stringify(input), reloadMs, async (signal) => {
-    const records: LogRecord[] = [];
-    for await (const batch of stream("GET /argosy/v1/logs/:name", { ...input, signal }))
-      records.push(...batch);
-    return {
-      warnings: [...new Set(records.flatMap((record) => ("warning" in record ? record.warning : [])))],
-      lines: records.flatMap((record, id) => ("text" in record ? { ...record, id } : [])),
-    };
-  });
+  const live = useExcerpt(name, { ...period, lines: linesMax, ...(grep && { grep }) }, reloadMs);
   return (
     <>
       <div class="toolbar period-logs">
@@ -151,23 +135,18 @@ function PeriodLogs({ period, sources }: { period: Period; sources: readonly str
           type="search"
           aria-label="Search the logs"
           placeholder="Search, and press Enter"
-          maxLength={256}
-          onChange={({ currentTarget }) => setGrep(currentTarget.value)}
+          onChange={({ currentTarget }) => setGrep(currentTarget.value.trim())}
         />
         {live.data?.lines.length === linesMax && <span class="muted">The last {linesMax} lines</span>}
       </div>
       <Loaded live={live}>
         {({ warnings, lines }) => (
           <>
-            {warnings.map((warning) => (
-              <Notice key={warning} tone="warn" title={sentence(warning)} />
-            ))}
-            <LogLines lines={lines} isShort empty="No lines in this period." />
+            <Notices texts={warnings} />
+            <LogLines lines={lines} isShort empty={noLinesText("No lines in this period.", warnings)} />
           </>
         )}
       </Loaded>
     </>
   );
 }
-
-const timeStyle = { dateStyle: "short", timeStyle: "medium", hourCycle: "h23" } as const;

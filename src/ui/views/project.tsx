@@ -1,18 +1,36 @@
 /** A project: its card on the overview, and its own page. */
 
 import type { JSX } from "preact";
+import { portAddresses } from "../../apps/projects/core/addresses.ts";
 import type { ProjectSummary } from "../../apps/projects/core/status.ts";
+import type { ServiceSummary } from "../../apps/services/core/views.ts";
 import { localName, projectOf } from "../../apps/spec/names.ts";
 import type { Usage } from "../../apps/usage/core/views.ts";
+import type { AgentStatus } from "../../status/document.ts";
 import { type Cluster, linkTo } from "../cluster.ts";
-import { Badge, Card, Empty, Loaded, NameLink, Notice, Page } from "../components/layout.tsx";
+import {
+  Badge,
+  Card,
+  Empty,
+  Facts,
+  Loaded,
+  Name,
+  NameLink,
+  Notice,
+  Page,
+  StateText,
+  UnknownCard,
+  useFirst,
+} from "../components/layout.tsx";
+import { useIsUncertain } from "../freshness.ts";
 import { useRoute } from "../live.ts";
 import { type Project as ProjectView, projectsOf } from "../model/projects.ts";
 import { routeState, serviceState } from "../model/states.ts";
-import { count, plural, when } from "../model/text.ts";
+import { count, when } from "../model/text.ts";
 import { currentOf } from "../model/usage.ts";
 import { HostLossCard } from "./host-loss.tsx";
 import { JobsCard } from "./jobs.tsx";
+import { ProblemsOf, useProblems } from "./problems.tsx";
 import { ReleasesCard } from "./releases.tsx";
 import { RouteLink, RouteTable, useRoutes } from "./routes.tsx";
 import { ServiceTable } from "./services.tsx";
@@ -27,13 +45,15 @@ export function useProjects(): readonly ProjectSummary[] | undefined {
   return error ? undefined : data?.projects;
 }
 
-export function ProjectCard({
-  project: { name, state, services, routes },
-  usage,
-}: {
-  project: ProjectView;
-  usage: Usage | undefined;
-}): JSX.Element {
+interface CardProps {
+  readonly project: ProjectView;
+  readonly usage: Usage | undefined;
+  readonly hosts: AgentStatus["hosts"];
+}
+
+export function ProjectCard({ project, usage, hosts }: CardProps): JSX.Element {
+  const { name, state, services, survival } = project;
+  const isUncertain = useIsUncertain();
   const {
     cpuMillis = null,
     memoryBytes = null,
@@ -54,23 +74,12 @@ export function ProjectCard({
           <Badge {...state} />
         </div>
       </div>
-      <ul class="urls">
-        {routes.slice(0, urlsMax).map((route) => (
-          <li key={route.id}>
-            <RouteLink {...route} /> {route.state !== "ready" && <Badge {...routeState(route)} />}
-          </li>
-        ))}
-        {routes.length > urlsMax && <li class="muted">and {plural(routes.length - urlsMax, "more URL")}</li>}
-      </ul>
+      <Addresses project={project} hosts={hosts} />
       <ul class="members">
         {services.slice(0, servicesMax).map((service) => (
-          <li key={service.name} class={serviceState(service).tone}>
+          <li key={service.name} class={isUncertain ? "idle" : serviceState(service).tone}>
             <NameLink href={linkTo("services", service.name)} text={localName(service.name)} />
-            <span>
-              {service.status}
-              {service.mode !== "job" &&
-                `, ${Math.min(service.healthy, service.wanted)} of ${service.wanted}`}
-            </span>
+            <span>{isUncertain ? "unknown" : stateText(service)}</span>
           </li>
         ))}
         {services.length > servicesMax && (
@@ -79,18 +88,65 @@ export function ProjectCard({
           </li>
         )}
       </ul>
-      <p class="figures">{figures.filter(Boolean).join(" \u00b7 ") || "No usage measured"}</p>
+      <p class="figures">
+        Survives a host: <SurvivalText survival={survival} />
+      </p>
+      <p class="figures">{figures.filter(Boolean).join(" \u00b7 ") || "Usage unknown"}</p>
     </section>
   );
 }
 
-export function Project({ name, services, mayOperate }: Cluster & { name: string }): JSX.Element {
-  const routes = useRoutes().data?.routes.filter(({ service }) => projectOf(service) === name) ?? [];
+function stateText({ status, mode, healthy, wanted }: ServiceSummary): string {
+  return mode === "job" ? status : `${status}, ${Math.min(healthy, wanted)} of ${wanted}`;
+}
+
+function SurvivalText({ survival }: Pick<ProjectView, "survival">): JSX.Element {
+  if (!survival) return <span class="muted">unknown</span>;
+  return <StateText tone={survival.survives ? "good" : "warn"} text={survival.text} />;
+}
+
+/** Its routes, and then its published ports. */
+function Addresses({ project: { routes, services }, hosts }: Omit<CardProps, "usage">): JSX.Element {
+  const ofRoutes = routes.map((route) => (
+    <li key={route.id}>
+      <RouteLink {...route} /> {route.state !== "ready" && <Badge {...routeState(route)} />}
+    </li>
+  ));
+  const ofPorts = portAddresses(services, hosts).map(({ text, isUrl }) => (
+    <li key={text}>
+      {isUrl ? (
+        <a href={text} target="_blank" rel="noreferrer">
+          <Name text={text} />
+        </a>
+      ) : (
+        <Name text={text} />
+      )}
+    </li>
+  ));
+  const [shown, showAll] = useFirst([...ofRoutes, ...ofPorts], urlsMax);
+  return (
+    <ul class="urls">
+      {shown}
+      {showAll && <li>{showAll}</li>}
+    </ul>
+  );
+}
+
+export function Project({
+  name,
+  services,
+  status: agent,
+  mayOperate,
+}: Cluster & { name: string }): JSX.Element {
+  const problems = useProblems();
+  const allRoutes = useRoutes();
+  const routes = allRoutes.data?.routes.filter(({ service }) => projectOf(service) === name) ?? [];
   const usage = useUsage();
   const summaries = useProjects();
-  const { data: status } = useRoute("GET /argosy/v1/projects/:name", 5000, { params: { name } });
+  const details = useRoute("GET /argosy/v1/projects/:name", 5000, { params: { name } });
+  const status = details.data;
   const { operation, expiresAt } = summaries?.find((each) => each.name === name) ?? {};
-  const project = projectsOf(services.data ?? [], summaries).find((each) => each.name === name);
+  const project = projectsOf(services.data ?? [], summaries, routes).find((each) => each.name === name);
   return (
     <Page
       title={name}
@@ -109,6 +165,23 @@ export function Project({ name, services, mayOperate }: Cluster & { name: string
         {() =>
           project ? (
             <>
+              <ProblemsOf
+                live={problems}
+                includes={(problem) => problem.project === name}
+                status={agent}
+                mayOperate={mayOperate}
+              />
+              <Facts
+                facts={[
+                  [
+                    "Address",
+                    project.routes.length > 0 || project.services.some(({ published }) => published) ? (
+                      <Addresses key="addresses" project={project} hosts={agent.hosts} />
+                    ) : null,
+                  ],
+                  ["Survives a host", <SurvivalText key="survival" survival={project.survival} />],
+                ]}
+              />
               <Card title="Services">
                 <ServiceTable services={project.services} usage={usage} />
               </Card>
@@ -118,6 +191,8 @@ export function Project({ name, services, mayOperate }: Cluster & { name: string
                   <RouteTable routes={routes} />
                 </Card>
               )}
+              <UnknownCard title="Routes" live={allRoutes} />
+              <UnknownCard title="Releases" live={details} />
               <ReleasesCard status={status} mayOperate={mayOperate} />
               <HostLossCard status={status} />
               <UsageCharts of={{ project: name }} usage={usage} mayOperate={mayOperate} />

@@ -40,7 +40,7 @@ export function Raft({ status }: Cluster): JSX.Element {
               {
                 title: "Status",
                 cell: ({ reachable }) => (
-                  <Badge {...stateOf(reachable === null ? "unknown" : reachable ? "up" : "down")} />
+                  <Badge {...stateOf(reachable === null ? "unknown" : reachable ? "up" : "down")} isLocal />
                 ),
               },
               {
@@ -49,7 +49,6 @@ export function Raft({ status }: Cluster): JSX.Element {
               },
               {
                 title: "Address",
-                kind: "optional",
                 cell: ({ clientURLs }) => (
                   <span class="mono">{visible(clientURLs[0]?.replace(/^\w+:\/\//, "") ?? "")}</span>
                 ),
@@ -64,10 +63,15 @@ export function Raft({ status }: Cluster): JSX.Element {
 }
 
 function Rates({ server }: { server: string }): JSX.Element {
-  const live = usePoll<RequestCounts[]>("rates", 2000, async (signal, previous = []) => {
-    const text = await call("GET /metrics", { signal });
-    return [...previous.slice(-ratePoints), requestCounts(text, performance.now())];
-  });
+  const live = usePoll<RequestCounts[]>(
+    "rates",
+    2000,
+    async (signal, previous = []) => {
+      const text = await call("GET /metrics", { signal });
+      return [...previous.slice(-ratePoints), requestCounts(text, performance.now())];
+    },
+    { isLocal: true },
+  );
   return (
     <Card title="Requests per second" actions={<span class="muted">v3 API of {visible(server)}</span>}>
       <Loaded live={live}>

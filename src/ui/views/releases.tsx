@@ -1,11 +1,14 @@
 /** A project's releases, each with what it changed. */
 import type { JSX } from "preact";
 import type { ProjectStatus } from "../../apps/projects/core/status.ts";
+import { releaseLimits } from "../../apps/releases/core/release.ts";
 import { buildText, type ReleaseView, shortCommit } from "../../apps/releases/core/views.ts";
-import { localName } from "../../apps/spec/names.ts";
+import type { DeployResponse } from "../../apps/services/core/views.ts";
 import { call } from "../api.ts";
+import { linkTo } from "../cluster.ts";
 import { Action } from "../components/action.tsx";
 import { Badge, Card } from "../components/layout.tsx";
+import { PlanItems } from "../components/plan.tsx";
 import { Table } from "../components/table.tsx";
 import type { State } from "../model/states.ts";
 import { visible, when } from "../model/text.ts";
@@ -38,7 +41,7 @@ export function ReleasesCard({
         columns={[
           {
             title: "Number",
-            cell: ({ number }) => `Release ${number}`,
+            cell: ({ number }) => <strong class="amount">Release {number}</strong>,
             note: ({ commit, message, build }) =>
               [commit && shortCommit(commit), message ?? commit?.subject, build && `(${buildText(build)})`]
                 .filter(Boolean)
@@ -46,23 +49,32 @@ export function ReleasesCard({
           },
           {
             title: "State",
-            cell: ({ state }) => <Badge label={state} tone={tones[state]} />,
+            cell: ({ state }) => (
+              <Badge label={state} tone={tones[state]} isFinal={state !== "live" && state !== "running"} />
+            ),
             note: ({ state, reason }) =>
               state === "live" && changed.length > 0 ? `except ${changed.join(", ")}` : reason,
           },
           {
             title: "Deployed",
-            kind: "optional",
             cell: ({ time, user }) => visible(`${when(time)}${user ? ` by ${user}` : ""}`),
           },
           {
             title: "Changes",
-            cell: ({ plan }) =>
-              plan.map(({ service, text }) => (
-                <div key={`${service} ${text}`}>
-                  {visible(service ? `${localName(service)}: ${text}` : text)}
-                </div>
-              )),
+            kind: "text",
+            cell: ({ plan }) => <PlanItems plan={plan} />,
+            note: ({ plan }) =>
+              plan.length < releaseLimits.planItems ? null : `Only the first ${plan.length} are recorded`,
+          },
+          {
+            title: "Operation",
+            kind: "end",
+            cell: ({ operation, state }) =>
+              operation && (
+                <a href={linkTo("operations", String(operation))}>
+                  {state === "failed" && mayOperate ? "Steps and log" : "Steps"}
+                </a>
+              ),
           },
           mayOperate && {
             title: "Actions",
@@ -79,18 +91,20 @@ export function ReleasesCard({
 }
 
 function RollBack({ project, to }: { project: string; to: number }): JSX.Element {
-  const input = { params: { name: project }, body: { to, keepSecrets: true } };
+  const rollBack = (options: { dryRun?: true }): Promise<DeployResponse> =>
+    call("POST /argosy/v1/projects/:name/releases/rollback", {
+      params: { name: project },
+      body: { to, keepSecrets: true, ...options },
+    });
   return (
     <Action
       label="Roll back"
       question={`Return ${project} to release ${to}?`}
       look="danger"
-      run={() => call("POST /argosy/v1/projects/:name/releases/rollback", input)}
+      plan={() => rollBack({ dryRun: true })}
+      run={() => rollBack({})}
     >
-      <p>
-        Its services get the images and settings of that release, and those that were added since are removed.
-        Volumes and secrets keep their contents, and no migration is undone.
-      </p>
+      <p>Volumes and secrets keep their contents, and no migration is undone.</p>
     </Action>
   );
 }

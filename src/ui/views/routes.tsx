@@ -2,11 +2,21 @@
 import type { JSX } from "preact";
 import type { AddressView, ProxyView, RouteList, RouteView } from "../../apps/ingress/core/views.ts";
 import { linkTo } from "../cluster.ts";
-import { Badge, Card, Empty, Loaded, Name, NameLink, Notice, Page } from "../components/layout.tsx";
+import {
+  Badge,
+  Card,
+  Empty,
+  Loaded,
+  Name,
+  NameLink,
+  Notice,
+  Page,
+  UnknownCard,
+} from "../components/layout.tsx";
 import { Table } from "../components/table.tsx";
 import { type Live, useRoute } from "../live.ts";
 import { routeState, worstFirst } from "../model/states.ts";
-import { count, plural, sentence, visible } from "../model/text.ts";
+import { count, plural, sentence, serverText, visible } from "../model/text.ts";
 import { Certificates, certificateText } from "./certificates.tsx";
 
 const periodMs = 3000;
@@ -38,8 +48,9 @@ export function Routes(): JSX.Element {
 
 /** Renders nothing for a service without routes. */
 export function ServiceRoutes({ service }: { service: string }): JSX.Element | null {
-  const { data } = useRoute("GET /argosy/v1/routes", periodMs, { query: { services: service } });
-  if (!data?.routes.length) return null;
+  const live = useRoute("GET /argosy/v1/routes", periodMs, { query: { services: service } });
+  const { data } = live;
+  if (!data?.routes.length) return <UnknownCard title="Routes" live={live} />;
   return (
     <Card title="Routes">
       <RouteTable routes={data.routes} />
@@ -66,7 +77,6 @@ function IngressAddress(view: AddressView): JSX.Element {
             { title: "State", cell: (row) => <Badge {...routeState(row)} /> },
             {
               title: "Healthy hosts",
-              kind: "optional",
               cell: ({ healthyHosts }) => count(healthyHosts.length),
             },
           ]}
@@ -130,13 +140,12 @@ export function RouteTable({
           cell: ({ service }) => <NameLink href={linkTo("services", service)} text={service} />,
         },
         { title: "State", cell: (view) => <Badge {...routeState(view)} /> },
-        { title: "Certificate", kind: "optional", cell: ({ certificate }) => certificateText(certificate) },
-        { title: "Requests", kind: "optional", cell: ({ requests }) => count(requests) },
-        { title: "4xx", kind: "optional", cell: ({ clientErrors }) => count(clientErrors) },
-        { title: "5xx", kind: "optional", cell: ({ serverErrors }) => count(serverErrors) },
+        { title: "Certificate", cell: ({ certificate }) => certificateText(certificate) },
+        { title: "Requests", cell: ({ requests }) => count(requests) },
+        { title: "4xx", cell: ({ clientErrors }) => count(clientErrors) },
+        { title: "5xx", cell: ({ serverErrors }) => count(serverErrors) },
         {
           title: "Latency",
-          kind: "optional",
           cell: ({ requests, latencyMs }) => requests > 0 && `${count(Math.round(latencyMs))} ms`,
         },
       ]}
@@ -154,18 +163,14 @@ export function RouteLink({ url, route }: RouteView): JSX.Element {
 }
 
 function Address(view: RouteView): JSX.Element {
-  const { route, problem, certificate, requests, serverErrors } = view;
+  const { route, problem, certificate } = view;
   const details = new Set([route.redirect && `redirects to ${route.redirect}`, problem, certificate?.error]);
   return (
     <div class="address">
       <RouteLink {...view} />
       {route.exact && " (exact)"}
       {route.replication && " (async)"}
-      {[...details].map((text) => text && <p key={text}>{visible(sentence(text))}</p>)}
-      <p class="phone-only">
-        Certificate: {certificateText(certificate)}. {plural(requests, "request")},{" "}
-        {plural(serverErrors, "server error")}.
-      </p>
+      {[...details].map((text) => text && <p key={text}>{serverText(sentence(text))}</p>)}
     </div>
   );
 }

@@ -1,6 +1,6 @@
 /** One service: its rollout replica by replica, its placement, its versions, and the actions on it. */
 import type { JSX } from "preact";
-import type { ServiceStatus } from "../../apps/services/core/views.ts";
+import type { DeployResponse, ServiceStatus } from "../../apps/services/core/views.ts";
 import { primaryText } from "../../apps/services/core/views.ts";
 import { serviceDomain } from "../../apps/spec/endpoints.ts";
 import { serviceLimits } from "../../apps/spec/spec.ts";
@@ -11,6 +11,7 @@ import { Action } from "../components/action.tsx";
 import {
   Badge,
   Card,
+  Current,
   Empty,
   Facts,
   Loaded,
@@ -44,15 +45,16 @@ function restart(name: string): Promise<unknown> {
   return call("POST /argosy/v1/services/:name/restart", { params: { name } });
 }
 
-function scale(name: string, replicas: number): Promise<unknown> {
-  return call("POST /argosy/v1/services/:name/scale", { params: { name }, body: { replicas } });
+function scale(name: string, form: FormData, options: { dryRun?: true } = {}): Promise<DeployResponse> {
+  const body = { replicas: Number(form.get("replicas")), ...options };
+  return call("POST /argosy/v1/services/:name/scale", { params: { name }, body });
 }
 
 function abort(name: string, version: number): Promise<unknown> {
   return call("POST /argosy/v1/services/:name/rollback", { params: { name }, body: { abort: version } });
 }
 
-export function Service({ name, mayOperate }: Cluster & { name: string }): JSX.Element {
+export function Service({ name, status, mayOperate }: Cluster & { name: string }): JSX.Element {
   const params = { name };
   const live = useRoute("GET /argosy/v1/services/:name", 1000, { params, query: { spares: true } });
   const usage = useUsage();
@@ -69,15 +71,15 @@ export function Service({ name, mayOperate }: Cluster & { name: string }): JSX.E
       <Loaded live={live}>
         {(service) => (
           <>
-            <Problems service={service} mayOperate={mayOperate} />
+            <Problems service={service} status={status} mayOperate={mayOperate} />
             <Facts
               facts={[
                 ["Version", service.version ?? "none"],
                 [
                   "Healthy",
-                  service.mode === "job"
-                    ? null
-                    : `${Math.min(service.healthy, service.wanted)} of ${service.wanted}`,
+                  service.mode === "job" ? null : (
+                    <Current key="count">{`${Math.min(service.healthy, service.wanted)} of ${service.wanted}`}</Current>
+                  ),
                 ],
                 ["Primary", visible(primaryText(service.replicas) ?? "") || null],
                 ["Next run", service.nextRunAt && `in ${duration(service.nextRunAt - Date.now())}`],
@@ -111,7 +113,10 @@ export function Service({ name, mayOperate }: Cluster & { name: string }): JSX.E
   );
 }
 
-function Actions({ name, mode, wanted, nextRunAt, rollout, version, replicas }: ServiceStatus): JSX.Element {
+function Actions(service: ServiceStatus): JSX.Element {
+  const { name, mode, wanted, nextRunAt, rollout, version, replicas, isOnEveryHost } = service;
+  // The server rejects a restart or a new count during a rollout.
+  const isSettled = version !== null && ["deployed", "rolled-back"].includes(rollout.phase);
   return (
     <>
       <a class="button" href={linkTo("logs", name)}>
@@ -138,42 +143,45 @@ function Actions({ name, mode, wanted, nextRunAt, rollout, version, replicas }: 
               <p>The job runs once more, with its current settings.</p>
             </Action>
           )
-        : version !== null && (
+        : isSettled && (
             <>
               <Action label="Restart" question={`Restart ${name}?`} look="danger" run={() => restart(name)}>
                 <p>All replicas are replaced, following the service's rollout settings.</p>
               </Action>
-              <Action
-                label="Scale"
-                question={`Scale ${name}`}
-                look="primary"
-                run={(form) => scale(name, Number(form.get("replicas")))}
-              >
-                <label>
-                  Replicas
-                  <input
-                    name="replicas"
-                    type="number"
-                    required
-                    min={0}
-                    max={serviceLimits.replicas}
-                    defaultValue={String(wanted)}
-                  />
-                </label>
-                <p>Surplus replicas are drained and stopped. With 0, the service is unavailable.</p>
-              </Action>
+              {!isOnEveryHost && (
+                <Action
+                  label="Scale"
+                  question={`Scale ${name}`}
+                  look="primary"
+                  plan={(form) => scale(name, form, { dryRun: true })}
+                  run={(form) => scale(name, form)}
+                >
+                  <label>
+                    Replicas
+                    <input
+                      name="replicas"
+                      type="number"
+                      required
+                      min={0}
+                      max={serviceLimits.replicas}
+                      defaultValue={String(wanted)}
+                    />
+                  </label>
+                  <p>Surplus replicas are drained and stopped. With 0, the service is unavailable.</p>
+                </Action>
+              )}
             </>
           )}
     </>
   );
 }
 
-function Problems({ service, mayOperate }: Props): JSX.Element {
+function Problems({ service, status, mayOperate }: Props & Pick<Cluster, "status">): JSX.Element {
   const failure = failureOf(service);
   const [warning, ...others] = service.warnings;
   return (
     <>
-      {failure && <FailureReport {...failure} mayOperate={mayOperate} />}
+      {failure && <FailureReport failure={failure} status={status} mayOperate={mayOperate} />}
       {warning && (
         <Notice tone="warn" title={sentence(warning)}>
           {others.length > 0 && others.map((text) => <small key={text}>{visible(sentence(text))}</small>)}
@@ -219,10 +227,9 @@ function Rollout({
               </>
             ),
           },
-          { title: "Slot", kind: "optional", cell: ({ slot }) => slot },
+          { title: "Slot", cell: ({ slot }) => slot },
           {
             title: "Machine",
-            kind: "optional",
             cell: ({ host, machineId, address }) =>
               machineId && (
                 <>
@@ -231,9 +238,9 @@ function Rollout({
                 </>
               ),
           },
-          { title: "CPUs", kind: "optional", cell: ({ unit }) => <Cpu of={measured.get(unit)} /> },
-          { title: "Memory", kind: "optional", cell: ({ unit }) => <Memory of={measured.get(unit)} /> },
-          { title: "Restarts", kind: "optional", cell: ({ restarts }) => restarts },
+          { title: "CPUs", cell: ({ unit }) => <Cpu of={measured.get(unit)} /> },
+          { title: "Memory", cell: ({ unit }) => <Memory of={measured.get(unit)} /> },
+          { title: "Restarts", cell: ({ restarts }) => restarts },
           mayOperate && {
             title: "Logs and terminal",
             kind: "end",
@@ -263,14 +270,16 @@ function Runs({ service, mayOperate }: Props): JSX.Element {
         empty={<Empty title="This job has not run yet" />}
         columns={[
           { title: "Run", ...unitColumn },
-          { title: "Status", cell: ({ state }) => <Badge {...stateOf(state)} /> },
+          {
+            title: "Status",
+            cell: ({ state }) => <Badge {...stateOf(state)} isFinal={state !== "running"} />,
+          },
           { title: "Started", cell: ({ startedAt }) => ago(startedAt, Date.now()) },
           {
             title: "Duration",
-            kind: "optional",
             cell: ({ startedAt, finishedAt }) => duration((finishedAt ?? Date.now()) - startedAt),
           },
-          { title: "Machine", kind: "optional", cell: ({ host }) => visible(host ?? "") },
+          { title: "Machine", cell: ({ host }) => visible(host ?? "") },
           mayOperate && { title: "Logs", kind: "end", cell: ({ unit }) => <LogsLink unit={unit} /> },
         ]}
       />

@@ -46,7 +46,7 @@ export function ServiceTable({
             <>
               <NameLink href={linkTo("services", name)} text={name} />
               {image && (
-                <small class="optional">
+                <small>
                   <Name text={image} />
                 </small>
               )}
@@ -55,10 +55,10 @@ export function ServiceTable({
         },
         { title: "Status", cell: (service) => <Badge {...serviceState(service)} /> },
         { title: "Healthy replicas", cell: (service) => <Replicas {...service} /> },
-        { title: "CPUs", kind: "optional", cell: ({ name }) => <Cpu of={measured.get(name)} /> },
-        { title: "Memory", kind: "optional", cell: ({ name }) => <Memory of={measured.get(name)} /> },
-        { title: "Version", kind: "optional", cell: ({ version }) => version ?? "none" },
-        { title: "Restarts", kind: "optional", cell: ({ restarts }) => restarts },
+        { title: "CPUs", cell: ({ name }) => <Cpu of={measured.get(name)} /> },
+        { title: "Memory", cell: ({ name }) => <Memory of={measured.get(name)} /> },
+        { title: "Version", cell: ({ version }) => version ?? "none" },
+        { title: "Restarts", cell: ({ restarts }) => restarts },
       ]}
     />
   );

@@ -3,7 +3,7 @@ import type { JSX } from "preact";
 import { useEffect, useRef, useState } from "preact/hooks";
 import { sessionToken } from "../api.ts";
 import { type Cluster, linkTo } from "../cluster.ts";
-import { Empty, Notice, Page } from "../components/layout.tsx";
+import { Hint, Notice, Page } from "../components/layout.tsx";
 import type { State } from "../model/states.ts";
 import { sentence, visible } from "../model/text.ts";
 import type { SessionEvent } from "../terminal/main.ts";
@@ -20,7 +20,7 @@ export function Terminal({ name, mayOperate }: Cluster & { name: string }): JSX.
   if (mayOperate) return <Session target={name} />;
   return (
     <Page title="Terminal">
-      <Empty title="Your role may not open a terminal">It needs the operator or admin role.</Empty>
+      <Hint title="Your role may not open a terminal">It needs the operator or admin role.</Hint>
     </Page>
   );
 }
@@ -53,7 +53,7 @@ function Session({ target }: { target: string }): JSX.Element {
     <Page
       title="Terminal"
       parent={[visible(service), linkTo("services", service)]}
-      state={states[event.type]}
+      state={{ ...states[event.type], isFinal: true }}
       actions={again}
     >
       {event.type === "error" && <Notice tone="bad" title={sentence(event.text)} />}

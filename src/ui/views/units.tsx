@@ -6,19 +6,29 @@ import type { UnitOption } from "../../units/core/unit-file.ts";
 import { call } from "../api.ts";
 import { type Cluster, linkTo } from "../cluster.ts";
 import { Action } from "../components/action.tsx";
-import { Badge, Card, Empty, Facts, Loaded, NameLink, Notice, Page } from "../components/layout.tsx";
+import {
+  Badge,
+  Card,
+  Current,
+  Empty,
+  Facts,
+  Loaded,
+  NameLink,
+  Notice,
+  Page,
+  Unknown,
+} from "../components/layout.tsx";
 import { Table } from "../components/table.tsx";
 import { usePoll } from "../live.ts";
+import { failureOfUnit } from "../model/failure.ts";
 import { hostsOf, plainUnits, unitState, worstFirst } from "../model/states.ts";
 import { visible } from "../model/text.ts";
+import { FailureReport } from "./failure.tsx";
 import { LogsLink } from "./logs.tsx";
 import { Placement } from "./placement.tsx";
 
 export function Units(cluster: Cluster): JSX.Element {
-  const isUnknown = cluster.status.unavailable?.includes("units");
-  const empty = isUnknown ? (
-    <Empty title="The units cannot be listed">The overview says why.</Empty>
-  ) : (
+  const empty = (
     <Empty title="No units yet">
       Start one with <code>agent unit start FILE</code>. Replicas are listed under their service.
     </Empty>
@@ -26,7 +36,11 @@ export function Units(cluster: Cluster): JSX.Element {
   return (
     <Page title="Units">
       <div class="card">
-        <UnitTable {...cluster} units={plainUnits(cluster.status, cluster.services.data)} empty={empty} />
+        <Loaded live={cluster.services}>
+          {(services) => (
+            <UnitTable {...cluster} units={plainUnits(cluster.status, services)} empty={empty} />
+          )}
+        </Loaded>
       </div>
     </Page>
   );
@@ -59,12 +73,12 @@ export function UnitTable({
       rows={worstFirst(units, unitState)}
       keyOf={({ name }) => name}
       textOf={(unit) => `${unit.name} ${unitState(unit).label}`}
-      empty={empty}
+      empty={cluster.status.unavailable?.includes("units") ? <Unknown /> : empty}
       columns={[
         { title: "Name", cell: ({ name }) => <NameLink href={linkOf(name)} text={name} /> },
         { title: "Status", cell: (unit) => <Badge {...unitState(unit)} /> },
-        { title: "Machine", kind: "optional", cell: ({ machine }) => machineLink(machine) },
-        { title: "Restarts", kind: "optional", cell: ({ restarts = 0 }) => restarts },
+        { title: "Machine", cell: ({ machine }) => machineLink(machine) },
+        { title: "Restarts", cell: restartsOf },
         cluster.mayOperate && { title: "Logs", kind: "end", cell: ({ name }) => <LogsLink unit={name} /> },
       ]}
     />
@@ -83,11 +97,18 @@ export function Unit({ name, ...cluster }: Cluster & { name: string }): JSX.Elem
   const mayChange = unit && cluster.mayOperate && !serviceOf(name, cluster);
   const set = (desiredState: "loaded" | "launched"): Promise<unknown> =>
     call("PUT /fleet/v1/units/:name", { params, body: { desiredState } });
+  const restart = (): Promise<unknown> => set("loaded").then(() => set("launched"));
+  const failure = unit && failureOfUnit(unit);
   const actions = mayChange && (
     <>
       <a class="button" href={linkTo("logs", name)}>
         Logs
       </a>
+      {unit.desired === "launched" && (
+        <Action label="Restart" question={`Restart ${name}?`} run={restart}>
+          <p>The unit stops if it runs, and starts again on the same machine.</p>
+        </Action>
+      )}
       {unit.desired === "launched" ? (
         <Action label="Stop" question={`Stop ${name}?`} look="danger" run={() => set("loaded")}>
           <p>The unit stops, and stays loaded on its machine.</p>
@@ -104,14 +125,20 @@ export function Unit({ name, ...cluster }: Cluster & { name: string }): JSX.Elem
       <Loaded live={live}>
         {([{ options = [] }, explanation]) => (
           <>
+            {failure && <FailureReport {...cluster} failure={failure} hasSystemLines />}
             <Notice tone="idle" title={`Placement: ${explanation.reason}`} />
             {unit && (
               <Facts
                 facts={[
                   ["Machine", machineLinks(cluster.status)(unit.machine) ?? "none"],
                   ["Desired state", unit.desired],
-                  ["systemd state", unit.active ? visible(`${unit.active} (${unit.sub})`) : "none"],
-                  ["Restarts", unit.restarts ?? 0],
+                  [
+                    "systemd state",
+                    <Current key="state">
+                      {unit.active ? visible(`${unit.active} (${unit.sub})`) : "not reported"}
+                    </Current>,
+                  ],
+                  ["Restarts", restartsOf(unit)],
                   ["Exit status", unit.exitStatus],
                 ]}
               />
@@ -127,6 +154,10 @@ export function Unit({ name, ...cluster }: Cluster & { name: string }): JSX.Elem
       </Loaded>
     </Page>
   );
+}
+
+function restartsOf(unit: UnitStatus): number | string {
+  return unitState(unit).label === "unknown" ? "unknown" : (unit.restarts ?? 0);
 }
 
 function fileText(options: readonly UnitOption[]): string {

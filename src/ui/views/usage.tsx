@@ -7,6 +7,7 @@ import { binarySizeText } from "../../base/size-text.ts";
 import { call } from "../api.ts";
 import { Chart } from "../components/chart.tsx";
 import { Card, Loaded, Meter, Notice } from "../components/layout.tsx";
+import { useIsUncertain } from "../freshness.ts";
 import { usePoll, useRoute } from "../live.ts";
 import type { Period, Values } from "../model/chart.ts";
 import { count, visible } from "../model/text.ts";
@@ -23,7 +24,8 @@ const rateText = (bytes: number): string => `${sizeText(bytes)}/s`;
 
 /** Undefined until it has loaded, and if it cannot: the charts say why. */
 export function useUsage(): Usage | undefined {
-  return useRoute("GET /argosy/v1/usage", periodMs).data;
+  const { data, error } = useRoute("GET /argosy/v1/usage", periodMs);
+  return useIsUncertain() || error ? undefined : data;
 }
 
 /** A figure, with a bar if it has a limit. */
@@ -118,7 +120,7 @@ export function UsageCharts({ title = "Usage", of, usage, mayOperate }: ChartsPr
                     tone="warn"
                     title={`The charts leave out ${unreachable.map(({ host }) => host).join(", ")}${unreachable.every(({ hasCopy }) => hasCopy) ? " since the last contact" : ""}`}
                   >
-                    {visible(unreachable[0]!.problem)}
+                    {visible([...new Set(unreachable.map(({ problem }) => problem))].join("; "))}
                   </Notice>
                 )}
                 <div class={hasRequests ? "charts six" : "charts"}>

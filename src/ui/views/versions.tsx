@@ -1,7 +1,7 @@
 /** A service's current settings, and its versions with their changes. */
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
-import type { ServiceStatus, VersionView } from "../../apps/services/core/views.ts";
+import type { DeployResponse, ServiceStatus, VersionView } from "../../apps/services/core/views.ts";
 import { call } from "../api.ts";
 import { Action } from "../components/action.tsx";
 import { Badge, Card, Diff, Loaded } from "../components/layout.tsx";
@@ -87,11 +87,16 @@ function Version({ version: own, earlier, current, isOpen, shown, mayOperate }: 
   const { version, cause, deployedBy, createdAt, outcome, spec, imageDigest } = own;
   const changes = earlier ? settingChanges(earlier, own, shown) : [];
   const hasNewImage = earlier?.imageDigest && imageDigest && earlier.imageDigest !== imageDigest;
+  const rollBack = (form: FormData, options: { dryRun?: true } = {}): Promise<DeployResponse> =>
+    call("POST /argosy/v1/services/:name/rollback", {
+      params: { name: spec.name },
+      body: { version, keepSecrets: !form.has("oldSecrets"), ...options },
+    });
   return (
     <div class="version">
       <div class="toolbar">
         <strong>Version {version}</strong>
-        <Badge {...stateOf(outcome)} />
+        <Badge {...stateOf(outcome)} isFinal={outcome === "superseded" || outcome === "failed"} />
         <span class="muted" title={new Date(createdAt).toLocaleString()}>
           {visible(deployedBy ? `${cause} by ${deployedBy}` : cause)}, {ago(createdAt, Date.now())}
         </span>
@@ -101,12 +106,8 @@ function Version({ version: own, earlier, current, isOpen, shown, mayOperate }: 
               label="Roll back"
               question={`Roll ${spec.name} back to version ${version}?`}
               look="danger"
-              run={(form) =>
-                call("POST /argosy/v1/services/:name/rollback", {
-                  params: { name: spec.name },
-                  body: { version, keepSecrets: !form.has("oldSecrets") },
-                })
-              }
+              plan={(form) => rollBack(form, { dryRun: true })}
+              run={rollBack}
             >
               <p>All replicas are replaced. The number of replicas stays as it is.</p>
               <Diff lines={settingChanges(current, withReplicas(own, current.spec.replicas), shown)} />

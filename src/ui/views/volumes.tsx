@@ -1,14 +1,26 @@
 /** Volumes: the list, and one volume with its backups. */
 import type { JSX } from "preact";
 import type { BackupStatus } from "../../apps/backup/core/views.ts";
-import type { VolumeView } from "../../apps/volumes/core/views.ts";
+import { lossText } from "../../apps/spec/volumes.ts";
+import type { StandbyView, VolumeView } from "../../apps/volumes/core/views.ts";
 import { call } from "../api.ts";
 import { type Cluster, linkTo } from "../cluster.ts";
-import { Badge, Card, Empty, Facts, Loaded, Name, NameLink, Notice, Page } from "../components/layout.tsx";
+import {
+  Badge,
+  Card,
+  Empty,
+  Facts,
+  Loaded,
+  Name,
+  NameLink,
+  Notices,
+  Page,
+  UnknownCard,
+} from "../components/layout.tsx";
 import { Table } from "../components/table.tsx";
 import { type Live, usePoll } from "../live.ts";
 import { type State, type Tone, worstFirst } from "../model/states.ts";
-import { ago, sentence, visible } from "../model/text.ts";
+import { ago, duration, firstOf, serverText, visible } from "../model/text.ts";
 import { BackupSettings, BackupState, Backups, useBackupStatus } from "./backups.tsx";
 import { sizeText } from "./usage.tsx";
 
@@ -48,9 +60,10 @@ export function Volumes(): JSX.Element {
 
 /** Renders nothing if no volume is included. */
 export function VolumesOf({ includes }: { includes: (volume: VolumeView) => boolean }): JSX.Element | null {
-  const volumes = useVolumes().data?.filter(includes) ?? [];
+  const live = useVolumes();
+  const volumes = live.data?.filter(includes) ?? [];
   const backups = useBackupStatus(volumes.length > 0);
-  if (volumes.length === 0) return null;
+  if (volumes.length === 0) return <UnknownCard title="Volumes" live={live} />;
   return (
     <Card title="Volumes">
       <VolumeTable volumes={volumes} backups={backups.data} />
@@ -80,18 +93,16 @@ function VolumeTable({
         {
           title: "Volume",
           cell: ({ id }) => <NameLink href={linkTo("volumes", id)} text={id} />,
-          note: ({ problems }) => problems[0],
+          note: ({ problems }) => firstOf(problems),
         },
         { title: "State", cell: (volume) => <Badge {...volumeState(volume)} /> },
         {
           title: "Machine",
-          kind: "optional",
           cell: ({ host }) => <Name text={host} />,
           note: ({ standby }) => standby?.host && `standby on ${standby.host}: ${standby.state}`,
         },
         {
           title: "Size",
-          kind: "optional",
           cell: ({ sizeBytes }) => sizeBytes !== null && sizeText(sizeBytes),
         },
         { title: "Last backup", cell: (volume) => <BackupState volume={volume} status={backups} /> },
@@ -111,9 +122,7 @@ export function Volume({ id, mayOperate }: Cluster & { id: string }): JSX.Elemen
         {() =>
           volume ? (
             <>
-              {[...new Set([...volume.problems, ...(backupProblem ? [backupProblem] : [])])].map((text) => (
-                <Notice key={text} tone="warn" title={sentence(text)} />
-              ))}
+              <Notices texts={[...volume.problems, ...(backupProblem ? [backupProblem] : [])]} />
               <Facts
                 facts={[
                   ["Used by", volume.services.join(", ") || "no service"],
@@ -125,6 +134,7 @@ export function Volume({ id, mayOperate }: Cluster & { id: string }): JSX.Elemen
                   ["Task", volume.task && `${volume.task.kind}, ${volume.task.phase}`],
                 ]}
               />
+              {volume.standby && <Standby {...volume.standby} />}
               <Loaded live={backups}>{(status) => <Backups {...{ volume, status, mayOperate }} />}</Loaded>
               <Card title="Directories">
                 <ul class="feed">
@@ -148,5 +158,21 @@ export function Volume({ id, mayOperate }: Cluster & { id: string }): JSX.Elemen
         }
       </Loaded>
     </Page>
+  );
+}
+
+function Standby({ host, state, ageMs, failover, snapshots, lastFailover }: StandbyView): JSX.Element {
+  return (
+    <Card title="Standby" actions={<Badge label={state} tone={state === "current" ? "good" : "warn"} />}>
+      <Facts
+        facts={[
+          ["Machine", visible(host ?? "none")],
+          ["Behind by", ageMs === null ? "unknown" : duration(ageMs)],
+          ["Failover", failover],
+          ["Snapshots", snapshots.length],
+          ["Last failover", lastFailover && serverText(lossText(lastFailover))],
+        ]}
+      />
+    </Card>
   );
 }

@@ -65,6 +65,19 @@ export interface ClusterProblem {
   readonly causedBy: string | null;
 }
 
+/** A leader of the previous release gives no advice. */
+export function adviceOf({ advice, command }: ClusterProblem): string {
+  return advice ?? `run ${command}`;
+}
+
+/** True if the leader's list has this problem of one agent's status. Without a subject, that stands for all problems of its kind. */
+export function isListed(
+  { kind, subject }: { readonly kind?: string; readonly subject?: string },
+  listed: readonly ClusterProblem[],
+): boolean {
+  return listed.some((each) => each.kind === kind && each.subject === (subject ?? each.subject));
+}
+
 /** A reboot, drain, handover or upgrade that is running. */
 export interface PlannedWork {
   readonly message: string;

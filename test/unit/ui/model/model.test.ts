@@ -3,8 +3,9 @@
 import fc from "fast-check";
 import { test } from "tap";
 import { readSpec } from "../../../../src/apps/spec/spec.ts";
+import { localTimeText } from "../../../../src/base/duration.ts";
 import { binarySizeText } from "../../../../src/base/size-text.ts";
-import { linkTo, parseLink } from "../../../../src/ui/cluster.ts";
+import { keyOfLink, linkToKey } from "../../../../src/ui/cluster.ts";
 import { axisTop, pathsOf } from "../../../../src/ui/model/chart.ts";
 import { failureOf } from "../../../../src/ui/model/failure.ts";
 import { bytesOf, entryOf, keyText, prefixEnd, showValue } from "../../../../src/ui/model/keys.ts";
@@ -13,10 +14,10 @@ import { ratesOf, requestCounts } from "../../../../src/ui/model/metrics.ts";
 import { withoutPasswords } from "../../../../src/ui/model/passwords.ts";
 import { replacedBy, settingChanges, settingLines } from "../../../../src/ui/model/settings.ts";
 import { unitState } from "../../../../src/ui/model/states.ts";
-import { duration } from "../../../../src/ui/model/text.ts";
+import { duration, serverText } from "../../../../src/ui/model/text.ts";
 import { tunnelsOf } from "../../../../src/ui/model/tunnels.ts";
 import { currentOf } from "../../../../src/ui/model/usage.ts";
-import { verdictOf } from "../../../../src/ui/model/verdict.ts";
+import { verdictOf, withEffects } from "../../../../src/ui/model/verdict.ts";
 
 const healthy = {
   cluster: { leader: "1" },
@@ -44,22 +45,15 @@ const unit = {
 const lists = { problems: [], services: [service], routes: [] };
 
 test("the verdict", async (t) => {
-  t.same(verdictOf(healthy, lists), { tone: "good", headline: "Everything is healthy", findings: [] });
-  t.match(verdictOf({ ...healthy, cluster: { leader: null } }, { ...lists, services: "no leader" }), {
-    tone: "bad",
-    headline: /no leader/,
-  });
+  t.same(verdictOf(healthy, lists), { tone: "good", headline: "Everything is healthy" });
+  t.match(verdictOf({ ...healthy, cluster: { leader: null } }, lists), { tone: "bad", headline: /unknown/ });
   const problems = [
     { id: "route:a.test", kind: "route-failing", severity: "critical", message: "it fails", causedBy: null },
   ];
   const warnings = [{ problem: "no authentication", advice: "see the guide" }];
-  t.match(verdictOf({ ...healthy, findings: { problems: [], warnings } }, { ...lists, problems }), {
+  t.same(verdictOf({ ...healthy, findings: { problems: [], warnings } }, { ...lists, problems }), {
     tone: "bad",
-    headline: "2 problems need attention",
-    findings: [
-      { problem: "It fails", link: "#/routes" },
-      { tone: "warn", problem: "No authentication", advice: "See the guide" },
-    ],
+    headline: "2 problems",
   });
 });
 
@@ -72,7 +66,7 @@ test("the verdict is not green above something red, or without its lists", async
     [{}, { services: [{ ...service, status: "deploying" }] }, "busy"],
     [{}, { routes: [{ state: "down", problem: "no replica is healthy" }] }, "bad"],
     [{}, { routes: [{ state: "down", problem: null }] }, "good"],
-    ...Object.keys(lists).map((name) => [{}, { [name]: "timed out" }, "warn"]),
+    ...Object.keys(lists).map((name) => [{}, { [name]: undefined }, "warn"]),
   ])
     t.equal(
       verdictOf({ ...healthy, ...status }, { ...lists, ...changes }).tone,
@@ -85,6 +79,7 @@ test("a unit has one status", async (t) => {
   const cases = [
     [{}, "running"],
     [{ active: "failed" }, "failed"],
+    [{ active: "failed", desired: "loaded" }, "stopped"],
     [{ desired: "loaded" }, "stopping"],
     [{ desired: "inactive", active: "" }, "stopped"],
     [{ active: "", machine: "" }, "not placed"],
@@ -116,9 +111,12 @@ test("keys are bytes", async (t) => {
   fc.assert(
     fc.property(
       fc.string({ unit: "binary", minLength: 1 }),
-      (text) => parseLink(linkTo("keys", bytesOf(text))).name === bytesOf(text),
+      (text) => keyOfLink(linkToKey(bytesOf(text))) === bytesOf(text),
     ),
   );
+  for (const typed of ["#/keys//caf\u00e9", "#/keys/%2Fcaf%C3%A9"])
+    t.equal(keyOfLink(typed), bytesOf("/caf\u00e9"));
+  t.equal(keyOfLink(linkToKey("\xff%")), "\xff%");
 });
 
 test("a value is editable only if saving it unchanged would store the same bytes", async (t) => {
@@ -136,7 +134,11 @@ test("a value is editable only if saving it unchanged would store the same bytes
   t.match(showValue("k", "a\r\nb").note, "control characters");
   t.match(showValue("k", `a${bytesOf("\u00e4").repeat(40_000)}`).note, "first 64 KiB");
   t.equal(showValue("/_argosy/secrets/values/a/1", "secret").text, "");
-  t.equal(showValue("config", '{"Backend":{"PSK": "c2VjcmV0"}}').text, '{"Backend":{"PSK": "(hidden)"}}');
+  t.equal(
+    showValue("/net/config", '{"Backend":{"PSK": "c2VjcmV0"}}').text,
+    '{"Backend":{"PSK": "(hidden)"}}',
+  );
+  t.same(showValue("/app/config", '{"psk":"a"}'), { text: '{"psk":"a"}', note: null });
 });
 
 test("a diff", async (t) => {
@@ -186,24 +188,25 @@ test("figures from the metrics", async (t) => {
   t.same([0, 1536].map(binarySizeText), ["0 B", "1.5 KiB"]);
 });
 
-test("a reported problem replaces the page's own, and lists those that it causes", async (t) => {
-  const problem = (id: string, kind: string, causedBy: string | null) => {
-    return {
-      id,
-      kind,
-      causedBy,
-      subject: id,
-      severity: "critical",
-      message: `${id} is down`,
-      command: "agent status",
-    };
-  };
-  const down = [{ ...service, status: "down", healthy: 0 }];
-  const reported = [problem("h9", "host-lost", null), problem(service.name, "service-down", "h9")];
-  t.match(verdictOf(healthy, { ...lists, services: down, problems: reported }), {
-    headline: "1 problem needs attention",
-    findings: [{ problem: "h9 is down", advice: `This affects ${service.name}.` }],
+test("a problem keeps the server's advice, and appears below its cause", async (t) => {
+  const problem = (id: string, causedBy: string | null) => ({
+    id,
+    causedBy,
+    message: `${id} is down`,
+    advice: `fix ${id}`,
   });
+  t.match(withEffects([problem("h9", null), problem("web", "h9"), problem("db", "ended")]), [
+    { message: "h9 is down", advice: "fix h9", effects: [{ advice: "fix web" }] },
+    { message: "db is down" },
+  ]);
+});
+
+test("the server's times are shown in the local time zone", async (t) => {
+  const utc = "2026-03-01T13:28:00Z";
+  t.equal(
+    serverText(`since ${utc}, not 2026-13-45T00:00:00Z`),
+    `since ${localTimeText(Date.parse(utc))}, not 2026-13-45T00:00:00Z`,
+  );
 });
 
 test("the failure of a service", async (t) => {
