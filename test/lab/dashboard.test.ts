@@ -1,23 +1,32 @@
 /**
- * Chromium against `agent ui` on a secured cluster: every view and action, as admin and as viewer.
+ * Chromium against `agent ui` on three servers: every view and action, as admin and as viewer, and the loss of the leader and of the majority.
  * Set DASHBOARD_SCREENSHOTS to a directory to get pictures of each checked view, in both themes and at both widths.
  */
 
 import tap, { test } from "tap";
-import { accessibilityProblems, noBrowser, openPage, saveScreenshots } from "../support/browser.ts";
+import {
+  accessibilityProblems,
+  clippedContent,
+  noBrowser,
+  openPage,
+  saveScreenshots,
+} from "../support/browser.ts";
+import { poolSkipReason } from "../support/pools.ts";
 import { skipReason } from "./cluster.ts";
 import { browserOn, deploy, formCluster, startUi, webService } from "./dashboard-cluster.ts";
 import { sharedPath } from "./host-script.ts";
 import { Lab } from "./hosts.ts";
 import { installImage, podmanSkipReason } from "./podman.ts";
-import { attempt, eventually, run } from "./secured-hosts.ts";
+import { attempt, call, eventually, run } from "./secured-hosts.ts";
 import { Steps } from "./steps.ts";
 
-tap.setTimeout(900_000);
+tap.setTimeout(1_200_000);
 
 const markup = "<img src=x onerror=alert(1)>";
 const hostileKey = `/app/${markup}#?%2F\u202egnp.`;
 const hostileUnit = "a:b@..\\x2f.service";
+
+const onFirstHost = "[X-Fleet]\nMachineMetadata=first=yes\n";
 
 const shop = `name: shop
 services:
@@ -32,10 +41,26 @@ services:
 volumes: {uploads: }
 `;
 
+const notes = `name: notes
+x-argosy: {Standby: 1G}
+services:
+  app:
+    image: localhost/box
+    command: [httpd, -f, -p, "8080"]
+    stop_signal: SIGKILL
+    ports: ["8090:8080"]
+    volumes: [data:/data]
+    deploy: {placement: {constraints: [node.hostname != h1]}}
+    x-argosy: {HealthyFor: 200ms, DrainFor: 0}
+volumes: {data: }
+`;
+
 test("the dashboard", { skip: (await skipReason()) ?? podmanSkipReason() ?? noBrowser }, async (t) => {
-  await using lab = await Lab.up(2);
-  const [h1, h2] = lab.hosts;
-  await formCluster(lab, ["worker"]);
+  await using lab = await Lab.up(3);
+  const [h1, h2, h3] = lab.hosts;
+  for (const host of lab.hosts) await installImage(host);
+  await formCluster(lab, ["server", "server"]);
+  await run(h1, "agent machine metadata h1 first=yes");
   await using browser = await browserOn(h1);
   const link = await startUi(h1, "ui");
   const admin = await openPage(browser);
@@ -63,8 +88,16 @@ test("the dashboard", { skip: (await skipReason()) ?? podmanSkipReason() ?? noBr
     if (process.env.DASHBOARD_SCREENSHOTS)
       await saveScreenshots(page, `${process.env.DASHBOARD_SCREENSHOTS}/${name}`);
     t.same(await accessibilityProblems(page), [], `${name} is accessible`);
+    t.same(await clippedContent(page), [], `nothing of ${name} is cut off`);
     t.equal(await page.locator("main img[src=x]").count(), 0, "markup stays text");
   };
+  const focused = () =>
+    page.evaluate(() => document.activeElement.ariaLabel ?? document.activeElement.textContent);
+  const open = (path: string) => page.goto(link.replace(/#.*/, `#/${path}`));
+  const status = () => call(h1, "/argosy/v1/status");
+  /** Failed requests are expected in these steps, but exceptions are not. */
+  const ignoreFailedRequests = () =>
+    errors.splice(0, errors.length, ...errors.filter((text) => !/status of (40[09]|50[234])/.test(text)));
   const request = (name: string) =>
     eventually("the proxy responds", async () => {
       const { code } = await attempt(h1, `curl -sk --resolve ${name}:443:127.0.0.1 https://${name}/absent`);
@@ -110,6 +143,7 @@ test("the dashboard", { skip: (await skipReason()) ?? podmanSkipReason() ?? noBr
     // The focus has returned to the button, so the keyboard is enough.
     await page.keyboard.press("Enter");
     await page.keyboard.press("ArrowUp");
+    await dialog().locator("button[type=submit]:enabled").waitFor();
     await page.keyboard.press("Enter");
     await see(/^3 of 3$/);
     const settled = (version: number) =>
@@ -154,7 +188,6 @@ test("the dashboard", { skip: (await skipReason()) ?? podmanSkipReason() ?? noBr
   const project = step(
     "a Compose project: URL, usage, settings, volume, backup, image and secret",
     async (t) => {
-      await installImage(h1);
       await agent("image push localhost/box");
       await agent("credentials create olga --role operator");
       await agent("secret create stripe-key", "sk_hunter2");
@@ -171,6 +204,7 @@ test("the dashboard", { skip: (await skipReason()) ?? podmanSkipReason() ?? noBr
       await go("Overview");
       const card = page.locator(".project", { hasText: "storefront" });
       await card.getByRole("link", { name: "https://shop.example.test" }).waitFor();
+      await card.getByText(/^no: it needs h1/).waitFor();
       await card.getByText(/CPUs .* [KM]iB/).waitFor();
       await page.getByLabel("Time range").selectOption("Last 10 min");
       await page
@@ -198,10 +232,11 @@ test("the dashboard", { skip: (await skipReason()) ?? podmanSkipReason() ?? noBr
       ]) {
         await click("button", "Scale");
         await dialog().locator("input").fill(replicas);
-        await click("button", "Scale", dialog());
         await dialog().getByText(`${outcome}: storefront.shop/uploads at /uploads on h1`).waitFor();
+        const { wanted } = await call(h1, "/argosy/v1/services/storefront.shop");
+        t.not(wanted, Number(replicas), "the consequence is shown before the change");
         await check(t, "data");
-        await click("button", "Close", dialog());
+        await confirm("Scale");
       }
       await see(/^1 of 1$/);
 
@@ -233,12 +268,26 @@ test("the dashboard", { skip: (await skipReason()) ?? podmanSkipReason() ?? noBr
         .getByRole("link", { name: /deploy shop/ })
         .first()
         .click();
-      await see(/^Started /);
+      await see(/^Ended$/);
+      await row("storefront.shop", "h1").waitFor();
+      await see(/release 1 is live/);
       await check(t, "operation");
     },
   );
 
-  step("a project's releases: changes, a rollback, and a job", async (t) => {
+  step("the plan of a new slot", { needs: [project] }, async (t) => {
+    await open("services/storefront.shop");
+    await click("button", "Scale");
+    await dialog().locator("input").fill("2");
+    await dialog()
+      .getByText(/^New and empty: storefront.shop\/uploads@2/)
+      .waitFor();
+    await check(t, "new-slot");
+    await click("button", "Cancel");
+    t.match(await call(h1, "/argosy/v1/services/storefront.shop"), { wanted: 1 });
+  });
+
+  step("a project's releases: changes, a rollback, a job, and a failure that is acknowledged", async (t) => {
     const deployTools = (level: string) => {
       h1.write(
         "/root/tools/report.service",
@@ -248,19 +297,46 @@ test("the dashboard", { skip: (await skipReason()) ?? podmanSkipReason() ?? noBr
       return run(h1, `agent deploy -p tools -m '${markup}' tools/*.service`);
     };
     await deployTools("first");
+    h1.write("/root/tools/extra.service", webService("Replicas=all"));
     await deployTools("second");
+    await open("services/extra.tools");
+    await page.getByRole("button", { name: "Restart" }).waitFor();
+    t.equal(await page.getByRole("button", { name: "Scale" }).count(), 0, "Replicas=all cannot be scaled");
     await go("Overview");
     await click("link", "tools");
     await row("Release 2", "live", "ExecStart changed", markup).waitFor();
     await check(t, "releases");
-    await act("Roll back", row("Release 1"));
+    await click("button", "Roll back", row("Release 1"));
+    await dialog().getByText("extra: REMOVES the service").waitFor();
+    t.match(await call(h1, "/argosy/v1/projects/tools"), { release: { number: 2 }, operation: null });
+    await check(t, "rollback");
+    await confirm("Roll back");
     await row("Release 1", "live").waitFor();
     await act("Run now");
     await eventually(
       "the job has run",
       async () => JSON.parse(await agent("service status report.tools -o json")).runs.length > 0,
     );
+
+    h1.write(
+      "/root/tools/api.service",
+      "[Service]\nExecStart=/bin/sh -c 'echo no such table; exit 1'\n[X-Deploy]\nHealthyFor=1s\nDeadline=3s\n",
+    );
+    await attempt(h1, "agent deploy -p tools tools/api.service tools/report.service");
+    await click("link", "Steps and log", row("Release 3", "failed"));
+    await page.getByRole("log").getByText("no such table").first().waitFor();
+    await check(t, "failed-release");
     await go("Overview");
+    const problem = page.locator(".finding", { hasText: "tools" });
+    await problem.getByRole("button", { name: "Acknowledge" }).first().waitFor();
+    const { problems } = await call(h1, "/argosy/v1/problems");
+    const { id, advice } = problems.find(
+      ({ project, canAcknowledge }) => project === "tools" && canAcknowledge,
+    );
+    t.match((await problem.first().textContent()).toLowerCase(), advice.replaceAll("`", "").toLowerCase());
+    await check(t, "problem");
+    await act("Acknowledge", problem.first());
+    t.notOk((await call(h1, "/argosy/v1/problems")).problems.some((each) => each.id === id));
     await agent("project remove tools");
   });
 
@@ -301,7 +377,7 @@ test("the dashboard", { skip: (await skipReason()) ?? podmanSkipReason() ?? noBr
     t.equal(await page.locator("textarea:focus").count(), 0, "the keyboard is not trapped");
     await go("Services");
     await eventually("leaving the page ends it", async () => !(await isRunning()));
-    await page.goto(link.replace(/#.*/, "#/terminal/absent"));
+    await open("terminal/absent");
     await page.getByRole("alert").getByText('"absent" not found').waitFor();
   });
 
@@ -314,7 +390,7 @@ test("the dashboard", { skip: (await skipReason()) ?? podmanSkipReason() ?? noBr
       await deploy(
         h1,
         "broken",
-        `${failing}[X-Deploy]\nHealth=tcp 9\nOnFailure=pause\nHealthyFor=1s\nDeadline=3s\n`,
+        `${failing}${onFirstHost}[X-Deploy]\nHealth=tcp 9\nOnFailure=pause\nHealthyFor=1s\nDeadline=3s\n`,
         "--detach",
       );
       await go("Services");
@@ -352,6 +428,13 @@ test("the dashboard", { skip: (await skipReason()) ?? podmanSkipReason() ?? noBr
       await click("button", "Resume");
       await page.getByLabel("Filter lines").fill("absent");
       await see("No line matches");
+      const long = "[Service]\nExecStart=/bin/sh -c 'echo An Early Line; seq 300; sleep 1000'\n";
+      await deploy(h1, "long", `${long}[X-Deploy]\nHealthyFor=200ms\n`);
+      await open("logs/long");
+      await see("The last 200 lines");
+      await page.getByLabel("Filter lines").fill(" early line");
+      await lines.getByText("An Early Line").waitFor();
+      await agent("service remove long");
     },
   );
 
@@ -406,6 +489,19 @@ test("the dashboard", { skip: (await skipReason()) ?? podmanSkipReason() ?? noBr
     await click("link", "picky.service");
     await row("h1", "gpu").waitFor();
     await check(t, "unit");
+    h1.write("/root/typo.service", `[Service]\nExecStart=/opt/typo\n${onFirstHost}`);
+    await agent("unit start --no-block typo.service");
+    await open("units/typo.service");
+    await see("the program is missing or not executable");
+    await check(t, "failed-unit");
+    await act("Stop");
+    await see(/^stopped$/);
+    await act("Start");
+    await see(/^failed$/);
+    await run(h1, "printf '#!/bin/sh\\nsleep 1000' >/opt/typo; chmod +x /opt/typo");
+    await act("Restart");
+    await see(/^running$/);
+    await agent("unit destroy typo.service");
     await go("Overview");
     await see("Unit picky.service is not placed");
     await page
@@ -416,22 +512,42 @@ test("the dashboard", { skip: (await skipReason()) ?? podmanSkipReason() ?? noBr
     await check(t, "overview");
   });
 
-  step("machines: capacity, drain and undrain", { needs: [web] }, async (t) => {
+  step("machines: capacity, drain and undrain", { needs: [web, project] }, async (t) => {
     await agent(`machine metadata h2 'note=${markup}'`);
     await go("Machines");
     await row("h2", /\d of \d/, "iB of").waitFor();
     await check(t, "machines");
     await act("Drain", row("h2"));
-    await row("h2", "draining").waitFor();
-    t.match(await agent("machine list"), "argosy.draining=true");
+    await row("h2", "drained", "may be switched off").waitFor();
     await click("link", "h2");
     await see(`note=${markup}`);
+    await check(t, "drained");
+    await page.getByRole("link", { name: /^Operation \d/ }).click();
+    await see(/^succeeded$/);
+    await check(t, "drain-operation");
+    await page.goBack();
+    await click("button", "Undrain");
+    await dialog().getByText("move some back").waitFor();
+    await confirm("Undrain");
+    await see(/^up$/);
+
+    await go("Machines");
+    await click("link", "h1");
+    await click("button", "Drain");
+    await dialog()
+      .getByText(/storefront.* stays: its volume is on this host/)
+      .waitFor();
+    await confirm("Drain");
+    await row("storefront", "its volume is on this host").waitFor();
+    const { drain } = (await status()).hosts.find(({ name }) => name === "h1");
+    t.equal(drain.maySwitchOff, false);
+    await check(t, "drain");
     await act("Undrain");
     await see(/^up$/);
     await see("CPUs reserved");
     await check(t, "machine");
     await go("Raft");
-    await row("h1", "leader").waitFor();
+    await row("leader").waitFor();
     await check(t, "raft");
   });
 
@@ -440,6 +556,7 @@ test("the dashboard", { skip: (await skipReason()) ?? podmanSkipReason() ?? noBr
     await row("h2", / ms/, / %/, "configured").waitFor();
     await click("button", "Check path MTU");
     await row("h2", "1450", "measured").waitFor();
+    await row("h3", "1450", "measured").waitFor();
     await check(t, "network");
     t.match(await agent("net leases"), /vxlan +h2 /);
     t.match(await agent("net check h2"), / ok .* h2$/);
@@ -459,22 +576,62 @@ test("the dashboard", { skip: (await skipReason()) ?? podmanSkipReason() ?? noBr
     ]);
     await page.getByRole("heading", { name: shownName }).waitFor();
     await click("button", "Edit");
+    t.equal(await focused(), "Value");
     await page.getByLabel("Value").fill("one\nzwei \u00e4\nthree");
     await act("Save");
+    t.equal(await focused(), "Edit");
     t.equal(await agent(`get --print-value-only '${hostileKey}'`), "one\nzwei \u00e4\nthree");
     await page.locator(".removed", { hasText: markup }).waitFor();
     await check(t, "keys");
 
     await click("button", "Edit");
     await page.getByLabel("Value").fill("mine");
-    await agent(`put '${hostileKey}' theirs`);
     await click("button", "Save");
+    await agent(`put '${hostileKey}' theirs`);
     await click("button", "Save", dialog());
     await see("Another client changed this key");
     await click("button", "Cancel");
-    await click("button", "Discard");
+    await page.locator(".conflict .added", { hasText: "theirs" }).waitFor();
+    await check(t, "key-conflict");
+    await click("button", "Continue with my draft");
+    await act("Save");
+    t.equal(await agent(`get --print-value-only '${hostileKey}'`), "mine");
     await act("Delete");
     await see("This key does not exist");
+    await page.locator(".card:focus").waitFor();
+
+    const large = "x".repeat(117_781);
+    await click("button", "New key");
+    await dialog().getByLabel("Key").fill("/caf\u00e9");
+    await dialog().getByLabel("Value").focus();
+    await page.keyboard.insertText(large);
+    await confirm("Create");
+    t.equal((await agent("get --print-value-only /caf\u00e9")).length, large.length);
+    await agent(`put /caf\u00e9 '{"psk":"not the overlay"}'`);
+    await go("Raft");
+    await open("keys//caf\u00e9");
+    await page.locator(".card > .code").getByText("not the overlay").waitFor();
+
+    await page.getByLabel("Search keys").fill(" CAF\u00c9 ");
+    await see("1 match");
+    const setHidden = (value: boolean) =>
+      page.evaluate((value) => {
+        Object.defineProperty(document, "hidden", { value, configurable: true });
+        return new Promise((resolve) => {
+          document.dispatchEvent(new Event("visibilitychange"));
+          requestAnimationFrame(() => setTimeout(() => requestAnimationFrame(resolve)));
+        });
+      }, value);
+    await setHidden(true);
+    await agent("put /caf\u00e9/menu tea");
+    await setHidden(false);
+    await page.locator(".feed").getByText("/caf\u00e9/menu").waitFor();
+    await see("2 matches");
+    await setHidden(true);
+    for (const drink of ["coffee", "water"]) await agent(`put /caf\u00e9/menu ${drink}`);
+    await agent(`compaction ${(await status()).cluster.revision}`);
+    await setHidden(false);
+    await see("Changes are missing here, because the store has compacted them.");
 
     const lease = (await agent("lease grant 600")).split(" ")[1];
     await agent(`put --lease ${lease} /app/locks/worker-1 held`);
@@ -555,25 +712,145 @@ test("the dashboard", { skip: (await skipReason()) ?? podmanSkipReason() ?? noBr
     },
   );
 
-  step("a host that fails, and a lost connection", async (t) => {
+  step("a lost connection", async (t) => {
     ({ page, errors } = admin);
-    await h2.powerOff();
     await go("Overview");
-    await page
-      .locator(".verdict")
-      .getByRole("link", { name: /h2 (is down|has stopped reporting)/ })
-      .first()
-      .waitFor();
+    await page.locator(".verdict").waitFor();
     await attempt(h1, "systemctl stop argosy");
     await see("Disconnected");
+    await see("The state of the cluster is unknown");
+    await page.evaluate("scrollTo(0, document.body.scrollHeight)");
+    t.ok((await page.locator(".banner").boundingBox()).y >= 0, "the banner stays in view");
+    await page.evaluate("scrollTo(0, 0)");
     await check(t, "disconnected");
     await run(h1, "systemctl start argosy");
-    await page.getByText("Disconnected").waitFor({ state: "detached" });
-    t.same(
-      errors.splice(0).filter((text) => !/status of 50[23]/.test(text)),
-      [],
-      "the browser logs only the failed requests",
+    await page.locator(".banner").waitFor({ state: "detached" });
+    ignoreFailedRequests();
+  });
+
+  /** It loses power. With a standby, it is that project's primary. */
+  let victim = h3;
+  const standby = step(
+    "a standby, and a project with only a published port",
+    { needs: [project], skip: poolSkipReason() },
+    async (t) => {
+      h1.write("/root/notes.yaml", notes);
+      await agent("deploy notes.yaml");
+      const primary = await eventually("the standby is current", async () => {
+        const { standby } = await call(h1, "/argosy/v1/projects/notes");
+        return standby?.state === "current" && standby.primary;
+      });
+      victim = primary === "h2" ? h2 : h3;
+      await go("Overview");
+      const card = page.locator(".project", { hasText: "notes" });
+      await card.getByRole("link", { name: `http://${h1.ip}:8090` }).waitFor();
+      await card.getByText(/^yes/).waitFor();
+      await check(t, "overview-standby");
+      await click("link", "notes");
+      await see("Last drill");
+      await check(t, "project-standby");
+      await click("link", "app.notes/data");
+      await page.locator(".card", { hasText: "Standby" }).getByText("current", { exact: true }).waitFor();
+      await check(t, "volume-standby");
+    },
+  );
+
+  const lostLeader = step("a lost leader", { needs: [routes] }, async (t) => {
+    const stays = `[X-Fleet]\nMachineMetadata=victim=yes\n`;
+    await agent(`machine metadata ${victim.name} victim=yes`);
+    await deploy(h1, "tied", webService(`Route=tied.test:8080\n${stays}`));
+    await request("tied.test");
+    const { members } = await status();
+    const next = members.find(({ name }) => name === victim.name);
+    const leader = lab.hosts.find(({ name }) => name === members.find((each) => each.leader).name);
+    if (leader !== victim) await run(leader, `agent move-leader ${next.id}`);
+    await eventually("it leads", async () => (await status()).cluster.leader === next.id);
+    await go("Overview");
+    await run(
+      h1,
+      "systemd-run --unit visitor sh -c 'while sleep 0.5; do curl -sk -m 5 --resolve tied.test:443:127.0.0.1 https://tied.test/; done'",
     );
+    await victim.powerOff();
+    const lost = page
+      .locator(".verdict")
+      .getByRole("link", { name: new RegExp(`${victim.name} (is down|has)`) });
+    await lost.first().waitFor();
+    t.equal(await page.locator(".banner").count(), 0, "there is a new leader");
+    t.equal(await page.locator(".project").getByText(/^yes/).count(), 0, "no project survives a second loss");
+    await check(t, "lost-leader");
+    await lost.first().click();
+    await see("Last contact");
+    await page.locator(".card", { hasText: "Problems" }).locator(".finding p").first().waitFor();
+    await check(t, "lost-host");
+    await open("services/tied");
+    await page.locator(".failure").waitFor();
+    await check(t, "lost-service");
+    t.equal(await page.getByText("has printed nothing").count(), 0);
+    await go("Network");
+    await row(victim.name, "unreachable").waitFor();
+    await check(t, "lost-network");
+    await go("Overview");
+    await page
+      .locator(".card", { hasText: "Recent outages" })
+      .getByText(/tied\.test/)
+      .first()
+      .waitFor();
+    await check(t, "outage");
+    await run(h1, "systemctl stop visitor");
+    ignoreFailedRequests();
+  });
+
+  step("the page of a failover", { needs: [standby, lostLeader], skip: poolSkipReason() }, async (t) => {
+    await go("Operations");
+    await row("failover notes", "succeeded").getByRole("link").click();
+    await see("To machine");
+    await page.getByLabel("Events of the period").getByText(`from ${victim.name}`).first().waitFor();
+    t.notMatch(await page.locator("main").textContent(), /\dT\d\d:\d\d:\d\dZ/, "times are local");
+    await check(t, "failover");
+    ignoreFailedRequests();
+  });
+
+  step("a lost majority", { needs: [lostLeader] }, async (t) => {
+    await agent("put /app/flag old");
+    await go("Overview");
+    await page.locator(".project .badge").first().waitFor();
+    const repair = await lab.cut(1, victim === h2 ? 3 : 2);
+    await page
+      .locator(".banner")
+      .getByText(/no leader/)
+      .waitFor();
+    await page
+      .locator(".banner")
+      .getByText(/h1 cannot reach h2, h3\..*The data is from \d+s ago/)
+      .waitFor();
+    const claimsNothing = async (name: string) => {
+      await check(t, `no-leader-${name.toLowerCase()}`);
+      t.equal(
+        await page.locator("main :is(.good, .meter):not(.chart *)").count(),
+        0,
+        `nothing in ${name} is green`,
+      );
+      t.notMatch(await page.locator("main").textContent(), /healthy, |No \w+ yet|Nothing|No changes/);
+    };
+    await claimsNothing("Overview");
+    for (const section of ["Services", "Routes", "Volumes", "Operations", "Logs", "Machines", "Units"]) {
+      await go(section);
+      await page.getByRole("heading", { level: 1, name: section }).waitFor();
+      await claimsNothing(section);
+    }
+    await open("keys//app/flag");
+    await see("This value may be outdated");
+    await claimsNothing("Keys");
+    await click("button", "Edit");
+    await page.getByLabel("Value").fill("new");
+    await click("button", "Save");
+    await dialog().getByText("The cluster has no leader").waitFor();
+    t.ok(await dialog().getByRole("button", { name: "Save" }).isDisabled());
+    await repair();
+    await confirm("Save");
+    t.equal(await agent("get --print-value-only /app/flag"), "new");
+    await page.locator(".banner").waitFor({ state: "detached" });
+    ignoreFailedRequests();
   });
 
   await steps.run(t);

@@ -53,32 +53,55 @@ export async function openPage(browser, options = {}) {
   return { page, errors };
 }
 
-/** Writes PREFIX-light-1280.png and the like, in both themes and at the widths of a laptop and of a phone. */
+/** Writes PREFIX-light.png, PREFIX-dark-narrow.png and the like, in both themes and at the widths of a laptop and of a phone. */
 export async function saveScreenshots(page, prefix: string) {
   const size = page.viewportSize();
   const wasDark = await page.evaluate("matchMedia('(prefers-color-scheme: dark)').matches");
   for (const width of [1280, 390])
     for (const colorScheme of ["light", "dark"]) {
       await page.setViewportSize({ width, height: size.height });
+      // On a phone, the menu is fixed to the bottom, and would cover the middle of the picture.
+      if (width === 390)
+        await page.setViewportSize({
+          width,
+          height: await page.evaluate("document.documentElement.scrollHeight"),
+        });
       await page.emulateMedia({ colorScheme });
-      await page.screenshot({ path: `${prefix}-${colorScheme}-${width}.png`, fullPage: true });
+      await page.screenshot({
+        path: `${prefix}-${colorScheme}${width === 390 ? "-narrow" : ""}.png`,
+        fullPage: true,
+      });
     }
   await page.setViewportSize(size);
   await page.emulateMedia({ colorScheme: wasDark ? "dark" : "light" });
 }
 
-/** What axe-core finds on the page as it is now, and whether anything is cut off at the side. */
+/** What axe-core finds on the page as it is now. */
 export async function accessibilityProblems(page) {
   if (!(await page.evaluate("'axe' in window")))
     await page.evaluate(readFileSync(createRequire(import.meta.url).resolve("axe-core/axe.min.js"), "utf8"));
   return page.evaluate(async () => {
     const { violations } = await axe.run({ preload: false, resultTypes: ["violations"] });
-    const wide = [document.documentElement, ...document.querySelectorAll(".card")].filter(
-      (box) => box.scrollWidth > box.clientWidth,
-    );
-    return [
-      ...violations.flatMap(({ id, nodes }) => nodes.map(({ html }) => `${id}: ${html.slice(0, 200)}`)),
-      ...wide.map((box) => `too wide: ${box.textContent.slice(0, 60)}`),
-    ];
+    return violations.flatMap(({ id, nodes }) => nodes.map(({ html }) => `${id}: ${html.slice(0, 200)}`));
   });
+}
+
+/** What is cut off, or needs scrolling sideways, at the widths of a laptop and of a phone. */
+export async function clippedContent(page): Promise<string[]> {
+  const size = page.viewportSize();
+  const found: string[] = [];
+  for (const width of [1280, 390]) {
+    await page.setViewportSize({ width, height: size.height });
+    const texts = await page.evaluate(() => {
+      const boxes = document.querySelectorAll("html, .card, .facts, .table, .notice, .log, .tree, dialog");
+      const tooWide = [...boxes].filter((box) => box.scrollWidth > box.clientWidth + 1);
+      const leftOut = [...document.querySelectorAll("td")].filter(
+        (cell) => cell.textContent !== "" && !cell.checkVisibility(),
+      );
+      return [...tooWide, ...leftOut].map((box) => `${box.tagName}: ${box.textContent.slice(0, 80)}`);
+    });
+    found.push(...texts.map((text) => `at ${width} px, ${text}`));
+  }
+  await page.setViewportSize(size);
+  return found;
 }
