@@ -57,5 +57,8 @@ test("usage, problems and alerts", { skip: notBuilt, timeout: 300_000 }, async (
     return status.clusterProblems?.some(({ kind }) => kind === "host-lost") && status;
   });
   t.match(clusterProblems[0], { id: "host:w1", severity: "critical" });
-  t.match(await agent("status --check-all"), { code: 1, stdout: /^problem: host w1 is down$/m });
+  t.match(await agent("status --check-all"), {
+    code: 1,
+    stdout: /^problem: host w1 is down; start w1 again/m,
+  });
 });
