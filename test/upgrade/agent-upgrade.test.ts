@@ -339,10 +339,9 @@ test("agent upgrade from the previous release", { skip: previous.skip }, async (
       const { changes } = JSON.parse(await cli(`deploy --detach -o json ${deploys[1]}`));
       t.same([...new Set(changes.map(({ action }) => action))], ["none"]);
       const { plan } = JSON.parse(await cli(`deploy --dry-run -o json ${deploys[0]}`));
-      t.match(plan, [
-        { service: "files.vault", text: /^pins its image to/ },
-        { service: "files.vault", text: /^becomes isolated/ },
-      ]);
+      // The previous release has recorded no digest if the hosts were slow to report theirs.
+      const [first] = plan.filter(({ text }) => !text.startsWith("pins its image"));
+      t.match(first, { service: "files.vault", text: /^becomes isolated/ });
       t.match(plan.at(-1).text, /^replication becomes synchronous/);
     }
     t.strictSame(await contents(), before);
