@@ -7,6 +7,7 @@
  * 4. Done: the host has checked in, and `roleChange` is gone.
  */
 import { formats } from "../../base/format.ts";
+import { type QuorumObstacle, quorumText } from "../../server/core/quorum.ts";
 import { TrustError } from "./errors.ts";
 import type { HostView } from "./messages.ts";
 import { certificateIdOf, type HostRecord, type HostRole, type TrustState } from "./records.ts";
@@ -20,6 +21,8 @@ export interface RoleRequest {
 export interface RoleFacts {
   readonly format: number;
   readonly hosts: readonly Pick<HostView, "name" | "role" | "state">[];
+  /** Why the other servers could not go on without the host's member. */
+  readonly quorumObstacle: QuorumObstacle | null;
 }
 
 /** The change that the host has yet to make. */
@@ -74,7 +77,8 @@ function obstacleTo(host: HostRecord, { hosts }: TrustState, facts: RoleFacts): 
   const absent = facts.hosts.find(
     ({ name, role, state }) => (role === "server" || name === host.name) && state !== "up",
   );
-  return absent && `${absent.name} is not up; start or remove it`;
+  if (absent) return `${absent.name} is not up; start or remove it`;
+  return facts.quorumObstacle ? quorumText(host.name, facts.quorumObstacle) : undefined;
 }
 
 /** Gives the change its certificate ID, once. From then on it cannot be cancelled. Throws TrustError. */

@@ -1,6 +1,8 @@
 /** The cluster's side of a change of role (core/role-change.ts). Every step can be repeated. */
+import { hex } from "../../base/ids.ts";
 import type { Clock } from "../../base/ports.ts";
 import { readFormat } from "../../records/format.ts";
+import { removalObstacle } from "../../server/core/quorum.ts";
 import type { Server } from "../../server/server-types.ts";
 import { userOf } from "../core/identity.ts";
 import type { HostView, Issued, RoleCommitted } from "../core/messages.ts";
@@ -39,8 +41,13 @@ export class RoleChanges {
   }
 
   async request(request: RoleRequest): Promise<void> {
-    const { server, records, listHosts } = this.#modules;
-    const facts = { format: await readFormat(server.kv), hosts: await listHosts() };
+    const { server, records, hosts, listHosts } = this.#modules;
+    const member = hosts.memberOf(await hosts.find(request.name, "linearizable"));
+    const facts = {
+      format: await readFormat(server.kv),
+      hosts: await listHosts(),
+      quorumObstacle: member ? removalObstacle(await hosts.servers(), hex(member.ID)) : null,
+    };
     await records.change((state) => [["hosts", request.name, withRequest(state, request, facts)]]);
   }
 
