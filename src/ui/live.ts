@@ -63,13 +63,18 @@ export function usePoll<Data>(
     void (async () => {
       let { data, at, error } = known;
       let pauseMs = periodMs;
+      // A request that asks every host is slow for as long as one is down.
+      let tookMs = 0;
       while (!signal.aborted) {
         wake = Promise.withResolvers();
         const start = performance.now();
         const markLate = (): void => {
           if (!signal.aborted && at !== undefined) setState({ key, data, at, error: error ?? slowResponse });
         };
-        const late = setTimeout(markLate, Math.max(lateMsMin, (at ?? 0) + pauseMs + lateMs - Date.now()));
+        const late = setTimeout(
+          markLate,
+          Math.max(lateMsMin, (at ?? 0) + pauseMs + tookMs + lateMs - Date.now()),
+        );
         try {
           data = await latest.current(AbortSignal.any([signal, AbortSignal.timeout(requestMsMax)]), data);
           at = Date.now();
@@ -80,7 +85,8 @@ export function usePoll<Data>(
         clearTimeout(late);
         if (signal.aborted) return;
         setState({ key, data, at, error });
-        pauseMs = error ? Math.min(periodMs, retryMs) : pauseAfter(performance.now() - start, periodMs);
+        tookMs = performance.now() - start;
+        pauseMs = error ? Math.min(periodMs, retryMs) : pauseAfter(tookMs, periodMs);
         await Promise.race([wake.promise, sleep(pauseMs)]);
         if (document.hidden) await wake.promise;
       }

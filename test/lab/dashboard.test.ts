@@ -38,7 +38,7 @@ services:
     stop_grace_period: 1s
     deploy: {placement: {constraints: [node.hostname == h1]}}
     x-argosy: {Route: "shop.example.test:8080", HealthyFor: 200ms}
-volumes: {uploads: }
+volumes: {uploads: {x-argosy: {Sharing: per-replica}}}
 `;
 
 const notes = `name: notes

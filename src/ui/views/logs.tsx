@@ -153,7 +153,7 @@ function LogStream({ name, system }: { name: string; system: boolean }): JSX.Ele
     if (grep !== "")
       return found.data ? noLinesText("No line matches the filter.", allWarnings) : "Searching\u2026";
     if (lines === null) return "Waiting for the log\u2026";
-    return noLinesText("No output so far. New lines appear as they arrive.", warnings);
+    return noLinesText("No lines have arrived yet.", warnings);
   };
   return (
     <>
