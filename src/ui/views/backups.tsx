@@ -2,6 +2,7 @@
 import type { JSX } from "preact";
 import type { BackupStatus, JobView, SubjectStatus } from "../../apps/backup/core/views.ts";
 import type { VolumeView } from "../../apps/volumes/core/views.ts";
+import { localTimeText } from "../../base/duration.ts";
 import { call } from "../api.ts";
 import { Badge, Card, Empty, Facts, Hint, Loaded, Name, Notices } from "../components/layout.tsx";
 import { Table } from "../components/table.tsx";
@@ -133,7 +134,7 @@ function BackupList({ id, lastBackupAt }: VolumeView): JSX.Element {
             columns={[
               {
                 title: "Time",
-                cell: ({ time }) => new Date(time).toLocaleString(),
+                cell: ({ time }) => localTimeText(time),
                 note: ({ time }) => ago(time, Date.now()),
               },
               { title: "Kind", cell: ({ kind }) => kind },

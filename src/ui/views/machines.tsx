@@ -165,7 +165,7 @@ function DrainCard({ operation, text, maySwitchOff, moving, stays }: HostDrain):
         label="units that have not left"
         rows={[
           ...stays.map(({ unit, reason }) => ({ unit, text: `stays: ${reason}` })),
-          ...moving.map(({ unit, waitsFor }) => ({ unit, text: waitsFor ? `waits: ${waitsFor}` : "moving" })),
+          ...moving.map(({ unit, waitsFor }) => ({ unit, text: waitsFor ? `waits: ${waitsFor}` : "Moving" })),
         ]}
         keyOf={({ unit }) => unit}
         columns={[

@@ -188,8 +188,14 @@ function Steps({ project, period }: { project: string; period: Partial<Period> }
     query: { project, ...period },
   });
   return (
-    <Card title="Steps">
-      <Loaded live={live}>{({ events }) => <PeriodEvents events={events} showsSubject />}</Loaded>
+    <Card title="Steps" actions={<span class="muted">The events of {visible(project)} in this time</span>}>
+      <Loaded live={live}>
+        {({ events }) => (
+          <div class="steps">
+            <PeriodEvents events={events} showsSubject />
+          </div>
+        )}
+      </Loaded>
     </Card>
   );
 }
