@@ -105,11 +105,11 @@ test("last night", { skip }, async (t) => {
     await run(h1, `${scripts.at(-1)}\ntouch done`);
     await load;
     t.same([...new Set(h1.read("/root/responses").trim().split("\n"))], ["shop_1 200", "shop_2 200"]);
-    const { stderr } = await attempt(
+    const { stdout } = await attempt(
       h1,
       "agent service rollback web.shop 1 --old-secrets --detach; agent service rollback web.shop --detach",
     );
-    t.match(stderr, /the secret database-url.shop returns to an old value/);
+    t.match(stdout, /the secret database-url.shop returns to an old value/);
     await run(h1, "agent project remove shop");
   });
 
