@@ -138,29 +138,27 @@ function switchOffProblem(
   if (!isReporting(machine, cluster)) return "does not respond";
   const quorum = quorumObstacleOn(machine, servers, cluster);
   if (quorum) return `must stay on: ${quorumText("it", quorum)}`;
-  const earlier = serversDrainedBefore(machine, servers, cluster);
+  const drained = otherDrainedServers(machine, servers, cluster);
   const later = servers.map(
-    (each): ServerFacts => (earlier.includes(each) ? { ...each, state: "leaving" } : each),
+    (each): ServerFacts => (drained.includes(each) ? { ...each, state: "leaving" } : each),
   );
   if (quorumObstacleOn(machine, later, cluster))
-    return `must stay on for the quorum until you undrain ${earlier.map(({ name }) => name).join(", ")}`;
+    return `must stay on for the quorum until you undrain ${drained.map(({ name }) => name).join(", ")}`;
   const member = memberObstacle(machine, cluster);
   if (member) return `must stay on while ${member}`;
   const interrupted = new Set(occupants.flatMap(({ interrupts }) => interrupts ?? []));
   return interrupted.size > 0 ? `switching it off stops ${[...interrupted].join(", ")}` : undefined;
 }
 
-/** A server that was drained earlier may be switched off at any moment, so two drained servers never count on each other. */
-function serversDrainedBefore(
+/** A drained server may be switched off at any moment, so two drained servers never count on each other. */
+function otherDrainedServers(
   machine: string,
   servers: readonly ServerFacts[],
   cluster: Cluster,
 ): ServerFacts[] {
-  const { drains } = cluster.catalog.registry;
-  const own = drains.get(machine) ?? Number.POSITIVE_INFINITY;
-  return [...drains]
-    .filter(([id, revision]) => id !== machine && revision <= own && isReporting(id, cluster))
-    .flatMap(([id]) => serversOn(id, servers, cluster));
+  return [...cluster.catalog.registry.drains.keys()]
+    .filter((id) => id !== machine && isReporting(id, cluster))
+    .flatMap((id) => serversOn(id, servers, cluster));
 }
 
 function occupantsOf(machine: string, cluster: Cluster): Occupant[] {
@@ -168,9 +166,10 @@ function occupantsOf(machine: string, cluster: Cluster): Occupant[] {
   const replicas = replicasOn(machine, cluster).map((replica): Occupant => {
     const { unit, service, slot, health, tiedBy, drainWaitsFor } = replica;
     const isService = slot > 0 && catalog.goalVersion(catalog.state(service)!)?.spec.mode === "service";
-    const runsElsewhere = replicasOf(service, cluster).some(
-      (each) => each.machine !== machine && (each.health === "stable" || each.health === "healthy"),
-    );
+    // Another drained host may be switched off too.
+    const runsElsewhere = replicasOf(service, cluster)
+      .filter((each) => each.machine !== machine && !isDrainedHost(each.machine ?? "", catalog))
+      .some((each) => each.health === "stable" || each.health === "healthy");
     const isNeeded = health !== "succeeded" && health !== "failed" && !(isService && runsElsewhere);
     return {
       unit,
