@@ -36,6 +36,7 @@ import {
   type CallLeader,
   localUser,
   type RemovalCheck,
+  type RoleCheck,
   type Security,
   type SecurityModules,
 } from "./security.ts";
@@ -145,26 +146,22 @@ export async function secureServer(modules: SecuredServerModules): Promise<Secur
     return state.credentials.some(({ sshKey }) => sshKey) ? 60_000 : Number.POSITIVE_INFINITY;
   };
   const removalChecks: RemovalCheck[] = [];
-  const demotionChecks: RemovalCheck[] = [];
-  const assertRemovable = (host: string, leavesData: boolean): Promise<void> =>
-    assertPasses(removalChecks, host, leavesData);
-  const assertDemotable = async (host: string, isForced: boolean): Promise<void> => {
-    if (host === name && authority.serverUrls.length > 1)
-      throw new TrustError(
-        "trust.conflict",
-        `${name} cannot demote itself; run the command on another server`,
-      );
-    if (!isForced) await assertPasses(demotionChecks, host, false);
+  const assertRemovable = async (host: string, leavesData: boolean): Promise<void> => {
+    for (const check of removalChecks) {
+      const problem = await check(host, leavesData);
+      if (problem !== null) throw new TrustError("trust.conflict", problem);
+    }
   };
+  const roleChecks: RoleCheck[] = [];
   const roles = lazy(async () => {
     const { RoleChanges } = await import("./shell/role-changes.ts");
-    return new RoleChanges({ server, records, authority, hosts, listHosts, clock });
+    return new RoleChanges(name, { server, records, authority, hosts, listHosts, checks: roleChecks, clock });
   });
 
   return {
     onAudit: (log) => void auditLogs.push(log),
     onRemoval: (check) => void removalChecks.push(check),
-    onDemotion: (check) => void demotionChecks.push(check),
+    onRoleChange: (check) => void roleChecks.push(check),
     clusterKey,
     isWitness: settings.isWitness,
     callLeader,
@@ -246,7 +243,7 @@ export async function secureServer(modules: SecuredServerModules): Promise<Secur
           logger,
         }),
       );
-      await app.register(serveRoutes(roleRoutes, { roles, assertDemotable, logger }));
+      await app.register(serveRoutes(roleRoutes, { roles, logger }));
       await app.register(
         serveRoutes(credentialRoutes, { authority, credentials, clusterKey, rotateKey, logger }),
       );
@@ -287,17 +284,6 @@ export async function secureServer(modules: SecuredServerModules): Promise<Secur
       };
     },
   };
-}
-
-async function assertPasses(
-  checks: readonly RemovalCheck[],
-  host: string,
-  leavesData: boolean,
-): Promise<void> {
-  for (const check of checks) {
-    const problem = await check(host, leavesData);
-    if (problem !== null) throw new TrustError("trust.conflict", problem);
-  }
 }
 
 function clusterStateOf({ shell, transport }: Server): string {

@@ -44,6 +44,13 @@ export interface HostAddress {
 /** Returns why the removal of a host would lose data, or null. A forced removal skips it. */
 export type RemovalCheck = (host: string, leavesData: boolean) => Promise<string | null>;
 
+/** Returns why the host should not get this other role, or null. */
+export type RoleCheck = (change: {
+  readonly host: Pick<HostAddress, "name" | "machineId">;
+  readonly role: HostRole;
+  readonly isForced: boolean;
+}) => Promise<string | null>;
+
 export interface Security {
   /** Null on a worker. */
   readonly clusterKey: Pick<ClusterKey, "keys" | "onRotation" | "isHandedOut"> | null;
@@ -73,8 +80,8 @@ export interface Security {
   credentials?(): Promise<readonly CredentialRecord[]>;
   /** Only on a server. */
   onRemoval?(check: RemovalCheck): void;
-  /** Only on a server. For data that only servers keep. */
-  onDemotion?(check: RemovalCheck): void;
+  /** Only on a server. */
+  onRoleChange?(check: RoleCheck): void;
   /** Only on a server. */
   onAudit?(log: AuditLog): void;
   readonly tls: TlsPolicy;

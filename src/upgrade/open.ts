@@ -48,6 +48,11 @@ export function openUpgrades(context: AppsContext): {
   };
   if (security && existsSync(join(self.dataDir, "upgrade", "id"))) void parts.host();
   if (ofServer) leadWhenNeeded(ofServer);
+  security?.onRoleChange?.(async () => {
+    const { state } = (await readUpgrade(server!, "linearizable")) ?? {};
+    const isUnfinished = state === "running" || state === "stopped";
+    return isUnfinished ? "an upgrade is unfinished; finish or cancel it first" : null;
+  });
   context.serve(serveRoutes(upgradeRoutes, parts), serveRoutes(upgradeUploadRoutes, parts));
   return { upgradeProblem: () => problemOf(context), upgradeProgress: () => progressOf(context) };
 }

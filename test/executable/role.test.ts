@@ -51,6 +51,7 @@ test("changing a host's role", { skip: notBuilt, timeout: 300_000 }, async (t) =
     const asWorker = identityOf("h2");
     t.equal(await must("machine role h2 server"), "h2 is now a server.");
     t.same(await voters(), ["h2", "s1"]);
+    t.match(await agent("machine role h2 worker"), { code: 1, stderr: /first run agent recovery-key/ });
     t.equal(await must("recovery-key", "h2"), await must("recovery-key"));
     await t.rejects(call(1, asWorker, "GET", "/hosts"));
   });

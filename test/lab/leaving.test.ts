@@ -41,7 +41,7 @@ test("changing roles, and leaving", { skip }, async (t) => {
     /^skipped +selected +Not checked: the selected cluster/m,
     "on a client, the doctor says so",
   );
-  await run(h1, "agent init; printf staple | agent secret create password");
+  await run(h1, "agent init; agent recovery-key; printf staple | agent secret create password");
   const token = await run(h1, "agent token create --role worker");
   await Promise.all([h2, h3].map((host) => run(host, `agent join ${token}`)));
   h1.write("/root/compose.yaml", compose);
@@ -80,7 +80,7 @@ test("changing roles, and leaving", { skip }, async (t) => {
   });
 
   await t.test("the guide saves the data, and removes Argosy", async (t) => {
-    await run(h2, save);
+    t.match(await run(h2, save), /Every volume is saved.$/);
     t.equal(h2.read("/root/export/password"), "staple");
     await run(h2, `docker() { podman "$@"; }\n${load}`);
     const row = "$(podman volume inspect -f '{{.Mountpoint}}' shop_data)/row";

@@ -75,7 +75,9 @@ export function openImages(context: Context): { images: OpenImages } {
   const lossProblem = async (host: string): Promise<string | null> =>
     images.opened || !keepsImages ? (await server()).commands.removalProblem(host) : null;
   security?.onRemoval?.(lossProblem);
-  security?.onDemotion?.(lossProblem);
+  security?.onRoleChange?.(async ({ host, role, isForced }) =>
+    role === "worker" && !isForced ? lossProblem(host.name) : null,
+  );
   const workerOf = async (request: FastifyRequest): Promise<string | null> => {
     if (security?.roleOf(request) !== "worker") return null;
     // No replica is assigned to an empty ID.

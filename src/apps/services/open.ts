@@ -14,6 +14,7 @@ import { ServiceError } from "../spec/errors.ts";
 import type { TimelineStore } from "../timeline/shell/store.ts";
 import { operationRoutes } from "./api/operation-routes.ts";
 import { serviceRoutes } from "./api/routes.ts";
+import { roleProblem } from "./core/role-constraints.ts";
 import { type WorkloadSources, workloadMetrics } from "./metrics.ts";
 import type { ControllerModules } from "./shell/controller.ts";
 import type { OperationPorts, VolumePorts } from "./shell/deploys.ts";
@@ -104,6 +105,9 @@ export function openServices(context: Context): DeployExtensions & Services {
       return `cannot tell whether ${host} has the only copy of a volume: ${error.message}; try again, or pass --leave-data`;
     });
   });
+  security?.onRoleChange?.(async ({ host, role, isForced }) =>
+    isForced ? null : roleProblem(host, role, units.view.registry),
+  );
   workloadMetrics(context.metrics, { cluster: () => services.cluster, checks: runtime.checks, clock });
   const events = new EventFeed(units.view, context.timeline, clock);
   context.beforeDrain(() => events.release());

@@ -163,7 +163,9 @@ export const machine: Group = {
       summary: "Make a worker a server, or a server a worker, while its replicas keep running",
       options: {
         "keep-keys": explicitSwitch("Do not replace the recovery key and the CA, which a server has known"),
-        force: explicitSwitch("Demote it even if it has the only copy of a pushed image"),
+        force: explicitSwitch(
+          "Go on even if it has the only copy of a pushed image, or a replica that needs its role",
+        ),
         ...connectionOptions,
         ...outputOption,
       },

@@ -5,8 +5,9 @@ import { pageOf } from "../../api/openapi/pages.ts";
 import { empty, flag, optional, undescribed } from "../../api/openapi/schema.ts";
 import { type RouteGroup, routesWith } from "../../api/route.ts";
 import type { Clock, Logger } from "../../base/ports.ts";
+import { clientCertificate } from "../../host/tls/client-certificate.ts";
 import { TrustError } from "../core/errors.ts";
-import { hostNameOf } from "../core/identity.ts";
+import { hostNameOf, identityOf } from "../core/identity.ts";
 import { fieldOf, releaseOf } from "../core/join.ts";
 import type { CheckIn, Hello, HostView, Joined } from "../core/messages.ts";
 import { RateLimit } from "../core/rate-limit.ts";
@@ -131,14 +132,18 @@ export const hostRoutes = {
       audit: unlessFromHost,
       options: ({ clock }) => limitedTo(checkInsPerMinute, clock),
       handle: (request, { roster }) =>
-        roster.checkIn(ownName(request), {
-          ...releaseOf(request.body),
-          issuer: fieldOf(request.body, "issuer"),
-          encryptionKey:
-            (request.body as CheckIn).encryptionKey === undefined
-              ? undefined
-              : fieldOf(request.body, "encryptionKey"),
-        }),
+        roster.checkIn(
+          ownName(request),
+          {
+            ...releaseOf(request.body),
+            issuer: fieldOf(request.body, "issuer"),
+            encryptionKey:
+              (request.body as CheckIn).encryptionKey === undefined
+                ? undefined
+                : fieldOf(request.body, "encryptionKey"),
+          },
+          ownCertificateId(request),
+        ),
     }),
   ],
 } satisfies RouteGroup<Modules>;
@@ -231,4 +236,8 @@ export function ownName(request: FastifyRequest): string {
   const name = hostNameOf(callerOf(request));
   if (name !== null) return name;
   throw new TrustError("trust.invalid", "this route needs the certificate of a host");
+}
+
+export function ownCertificateId({ socket }: FastifyRequest): string | undefined {
+  return identityOf(clientCertificate(socket)?.subject ?? "")?.id;
 }

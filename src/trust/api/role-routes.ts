@@ -1,21 +1,16 @@
 /** The routes of a change of role: an admin's request, and the steps that the host then takes. */
-import type { FastifyRequest } from "fastify";
 import { admins } from "../../api/core/access.ts";
 import { choice, empty, flag, object, optional } from "../../api/openapi/schema.ts";
 import { type RouteGroup, routesWith } from "../../api/route.ts";
 import type { Logger } from "../../base/ports.ts";
-import { clientCertificate } from "../../host/tls/client-certificate.ts";
-import { identityOf } from "../core/identity.ts";
 import { fieldOf } from "../core/join.ts";
 import { checkedName } from "../core/records.ts";
 import type { RoleChanges } from "../shell/role-changes.ts";
-import { betweenHosts, ownName } from "./host-routes.ts";
+import { betweenHosts, ownCertificateId, ownName } from "./host-routes.ts";
 import { bodyLimit, trustErrors } from "./respond.ts";
 
 interface Modules {
   readonly roles: () => Promise<RoleChanges>;
-  /** Rejects if this server cannot demote the host, or the cluster would lose data. */
-  readonly assertDemotable: (name: string, isForced: boolean) => Promise<void>;
   readonly logger: Logger;
 }
 
@@ -33,15 +28,23 @@ export const roleRoutes = {
       body: object({
         role: choice("server", "worker"),
         keepKeys: optional(flag(false, "Do not replace the recovery key and the CA after a demotion")),
-        force: optional(flag(false, "Demote it even if it has the only copy of a pushed image")),
+        force: optional(
+          flag(
+            false,
+            "Go on even if it has the only copy of a pushed image, or a replica that needs its role",
+          ),
+        ),
       }),
       response: empty,
       errors: { 404: "Not found", 409: "The host cannot change its role now" },
       event: ({ params, body }) => `host ${params.name} told to become a ${body.role}`,
-      async handle({ params, body }, { roles, assertDemotable }) {
-        const name = checkedName(params.name);
-        if (body.role === "worker") await assertDemotable(name, body.force === true);
-        await (await roles()).request({ name, role: body.role, keepsKeys: body.keepKeys === true });
+      async handle({ params, body }, { roles }) {
+        const request = {
+          name: checkedName(params.name),
+          role: body.role,
+          keepsKeys: body.keepKeys === true,
+        };
+        await (await roles()).request(request, body.force === true);
         return {};
       },
     }),
@@ -75,7 +78,3 @@ export const roleRoutes = {
     }),
   ],
 } satisfies RouteGroup<Modules>;
-
-function ownCertificateId({ socket }: FastifyRequest): string | undefined {
-  return identityOf(clientCertificate(socket)?.subject ?? "")?.id;
-}

@@ -61,7 +61,7 @@ export function withRequest(state: TrustState, request: RoleRequest, facts: Role
   if (change?.certificateId)
     throw conflict(`${host.name} is becoming a ${change.role}; wait until agent status shows that role`);
   if (host.role === role) return unchanged;
-  const obstacle = obstacleTo(host, state, facts);
+  const obstacle = obstacleTo(host, state, facts) ?? keyObstacle(request, state);
   if (obstacle) throw conflict(`cannot make ${host.name} a ${role}: ${obstacle}`);
   return { ...host, roleChange: { role, ...(keepsKeys && { keepsKeys }) } };
 }
@@ -79,6 +79,11 @@ function obstacleTo(host: HostRecord, { hosts }: TrustState, facts: RoleFacts): 
   );
   if (absent) return `${absent.name} is not up; start or remove it`;
   return facts.quorumObstacle ? quorumText(host.name, facts.quorumObstacle) : undefined;
+}
+
+function keyObstacle({ role, keepsKeys }: RoleRequest, { authority }: TrustState): string | undefined {
+  if (role === "server" || keepsKeys || authority.isKeyHandedOut) return undefined;
+  return "that replaces the recovery key, which the store's snapshots need and which has not been saved; first run agent recovery-key, and store its output";
 }
 
 /** Gives the change its certificate ID, once. From then on it cannot be cancelled. Throws TrustError. */

@@ -83,6 +83,7 @@ export async function foundCluster(
   );
   for (const old of state.hosts.filter(isSuperseded))
     await hosts.remove(old, { keepsSubnet: old.address === address, keepsMember: true });
+  await hosts.dropRoleChanges();
   const issuer = pinOf(state.authority.certificate);
   const host: HostRecord = {
     name,

@@ -216,8 +216,9 @@ export class Hosts {
     const { server, records } = this.#modules;
     await this.#detach(host, removal);
     await records.change((state) => {
-      if (!state.hosts.some(({ id }) => id === host.id)) return [];
-      return [...this.#removalOf(host), ...(removal.mayRetry ? [] : spendToken(state, host))];
+      const current = state.hosts.find(({ id }) => id === host.id);
+      if (!current) return [];
+      return [...this.#removalOf(current), ...(removal.mayRetry ? [] : spendToken(state, host))];
     });
     // A write that was admitted before the user was deleted may have added a lease or a key. None can follow the record's deletion.
     await releaseSubnet(server.kv, host, removal.keepsSubnet ?? false);
@@ -232,12 +233,23 @@ export class Hosts {
     await releaseSubnet(server.kv, host, keepsSubnet);
   }
 
+  /** For a restored store: the admin who asked for the change did so in another cluster. */
+  dropRoleChanges(): Promise<void> {
+    return this.#modules.records.change(({ hosts }) =>
+      hosts.flatMap((host): Change[] => {
+        const { roleChange, ...settled } = host;
+        return roleChange ? [["hosts", host.name, settled], ...this.#revocationsOf(host)] : [];
+      }),
+    );
+  }
+
   #removalOf(host: HostRecord): Change[] {
+    return [["hosts", host.name, null], ...this.#revocationsOf(host)];
+  }
+
+  #revocationsOf(host: HostRecord): Change[] {
     const at = this.#modules.clock.wallMs();
-    return [
-      ["hosts", host.name, null],
-      ...serverIdsOf(host).map((id): Change => ["revoked", id, { id, at }]),
-    ];
+    return serverIdsOf(host).map((id) => ["revoked", id, { id, at }]);
   }
 
   async removeMember(host: HostRecord): Promise<void> {

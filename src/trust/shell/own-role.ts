@@ -53,7 +53,11 @@ export class OwnRole {
   async #step(): Promise<void> {
     const { files, stepDown, restart, logger } = this.#modules;
     if (this.#requested === null) return rm(files.nextIdentityPath, { force: true });
-    if (this.#requested && !existsSync(files.nextIdentityPath)) await this.#obtainIdentity(this.#requested);
+    // Each attempt gets a new certificate, because the CA of the last one may have been retired.
+    if (this.#requested)
+      await this.#obtainIdentity(this.#requested).catch((error: unknown) => {
+        if (!(error instanceof TrustError && existsSync(files.nextIdentityPath))) throw error;
+      });
     if (!existsSync(files.nextIdentityPath)) return;
     await stepDown();
     await callServers(files, "/self/role/prepare", {}, files.nextIdentityPath);

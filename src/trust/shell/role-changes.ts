@@ -4,6 +4,7 @@ import type { Clock } from "../../base/ports.ts";
 import { readFormat } from "../../records/format.ts";
 import { removalObstacle } from "../../server/core/quorum.ts";
 import type { Server } from "../../server/server-types.ts";
+import { TrustError } from "../core/errors.ts";
 import { userOf } from "../core/identity.ts";
 import type { HostView, Issued, RoleCommitted } from "../core/messages.ts";
 import { certificateIdOf, type HostRecord, type HostRole } from "../core/records.ts";
@@ -19,6 +20,7 @@ import {
 } from "../core/role-change.ts";
 import { roleOfHost } from "../core/roles.ts";
 import { randomHex } from "../host/ca.ts";
+import type { RoleCheck } from "../security.ts";
 import { addUser, revokeRole } from "./accounts.ts";
 import type { Authority } from "./authority.ts";
 import type { Hosts } from "./hosts.ts";
@@ -30,19 +32,24 @@ export interface RoleChangesModules {
   readonly authority: Authority;
   readonly hosts: Hosts;
   readonly listHosts: () => Promise<HostView[]>;
+  readonly checks: readonly RoleCheck[];
   readonly clock: Clock;
 }
 
 export class RoleChanges {
+  readonly #ownName: string;
   readonly #modules: RoleChangesModules;
 
-  constructor(modules: RoleChangesModules) {
+  constructor(ownName: string, modules: RoleChangesModules) {
+    this.#ownName = ownName;
     this.#modules = modules;
   }
 
-  async request(request: RoleRequest): Promise<void> {
+  async request(request: RoleRequest, isForced: boolean): Promise<void> {
     const { server, records, hosts, listHosts } = this.#modules;
-    const member = hosts.memberOf(await hosts.find(request.name, "linearizable"));
+    const host = await hosts.find(request.name, "linearizable");
+    if (host.role !== request.role) await this.#check(host, request.role, isForced);
+    const member = hosts.memberOf(host);
     const facts = {
       format: await readFormat(server.kv),
       hosts: await listHosts(),
@@ -93,6 +100,20 @@ export class RoleChanges {
     await this.#setUserRole(name, role);
     const clusterKey = authority.clusterKeyOf(await records.authority("linearizable"));
     return { role, servers: authority.serverUrls, clusterKey };
+  }
+
+  async #check(host: HostRecord, role: HostRole, isForced: boolean): Promise<void> {
+    const { authority, checks } = this.#modules;
+    // The caller could not follow the change here, and only another server can tell which images it lacks.
+    if (host.name === this.#ownName && authority.serverUrls.length > 1)
+      throw new TrustError(
+        "trust.conflict",
+        `${host.name} cannot demote itself; run the command on another server`,
+      );
+    for (const check of checks) {
+      const problem = await check({ host, role, isForced });
+      if (problem !== null) throw new TrustError("trust.conflict", problem);
+    }
   }
 
   async #setUserRole(name: string, role: HostRole): Promise<void> {

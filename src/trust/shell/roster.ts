@@ -67,12 +67,17 @@ export class Roster {
     return this.#modules.server.shell.role === "leader";
   }
 
-  async checkIn(name: string, { version, knownFormat, issuer, encryptionKey }: CheckIn): Promise<CheckedIn> {
+  /** `certificateId` is undefined for this server's own check-in. */
+  async checkIn(name: string, request: CheckIn, certificateId?: string): Promise<CheckedIn> {
+    const { version, knownFormat, issuer, encryptionKey } = request;
     const { records, hosts, authority, clock } = this.#modules;
     if (!this.isLeader) throw new TrustError("trust.unavailable", "this server is not the leader");
     // Taken before the reads, so that a change in between outdates it.
     const tag = this.#tag;
     const host = await hosts.find(name, "linearizable");
+    // The old agent of a host may still have a connection after a late commit, and must not end the change.
+    if (isArriving(host) && certificateId !== undefined && certificateId !== host.certificateId)
+      throw new TrustError("trust.rejected", `${name} has changed its role`);
     if (host.role === "worker") this.#workers.set(host.machineId, host.id);
     this.#checkedIn.set(host.machineId, host.id);
     this.contacts.checkIn(host.id, clock.now());

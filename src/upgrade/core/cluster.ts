@@ -5,7 +5,10 @@ import type { Executable } from "./executable.ts";
 import type { HostReport } from "./records.ts";
 
 export interface HostFacts
-  extends Pick<HostView, "name" | "role" | "isWitness" | "version" | "state" | "lastContactMs"> {
+  extends Pick<
+    HostView,
+    "name" | "role" | "isWitness" | "version" | "state" | "lastContactMs" | "roleChange"
+  > {
   readonly isVoter: boolean;
   /** Since the host last reported its units; null if the leader has no such report. */
   readonly lastReportMs: number | null;
@@ -29,8 +32,9 @@ export function reportOf({ responses }: Cluster, name: string): HostReport | nul
 /** Why no host may restart now. Every server must work, even a skipped one, because the quorum may depend on it. */
 export function healthProblem(cluster: Cluster, isRequired: (name: string) => boolean): string | null {
   if (cluster.hasAlarm) return "the store has an alarm; see agent status";
-  for (const { name, role, state } of cluster.hosts) {
+  for (const { name, role, state, roleChange } of cluster.hosts) {
     if (role === "worker" && (state === "joining" || !isRequired(name))) continue;
+    if (roleChange && !roleChange.problem) return `${name} is changing its role; wait for it`;
     const advice = role === "server" ? "start or remove it" : `start it, or pass --skip ${name}`;
     if (state === "joining") return `${name} is still joining; wait for it`;
     if (state === "unknown") return "the cluster has no leader; see agent status";

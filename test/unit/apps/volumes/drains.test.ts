@@ -1,6 +1,7 @@
 /** A drain that is only metadata becomes an operation with an end. */
 import { test } from "tap";
 import { drainOf } from "../../../../src/apps/services/core/maintenance.ts";
+import { roleProblem } from "../../../../src/apps/services/core/role-constraints.ts";
 import { recordDrains } from "../../../../src/apps/volumes/shell/record-drains.ts";
 import { formats } from "../../../../src/base/format.ts";
 import { silent } from "../../../../src/base/ports.ts";
@@ -83,15 +84,37 @@ test("a request to move the volumes replaces a plain drain, but no other such re
   );
 });
 
-test("of two drained servers, only the first may be switched off", async (t) => {
+test("two drained servers do not count on each other", async (t) => {
   const world = await drainWorld(t);
   await world.deploy(spec("web"));
   await world.drain("h3");
   await world.drain("h2");
   await world.pass(10_000);
-  t.match(world.view("h3"), { maySwitchOff: true });
+  t.match(world.view("h3"), { maySwitchOff: false, text: /must stay on.*h2/ });
   t.match(world.view("h2"), { maySwitchOff: false, text: /must stay on.*h3/ });
   t.match(world.view("h2", ["h1"]), { maySwitchOff: true }, "workers do not depend on each other");
+});
+
+test("nor do two drained hosts that have the replicas of one service", async (t) => {
+  const world = await drainWorld(t);
+  const volumes = [{ source: "data", target: "/data", sharing: "per-replica" }];
+  await world.deploy(spec("db", "good", { replicas: 2, volumes }));
+  const [first, second] = [...world.running.values()].map(({ host }) => host);
+  await world.drain(first);
+  await world.pass(10_000);
+  t.match(world.view(first, ["s1"]), { maySwitchOff: true });
+  await world.drain(second);
+  await world.pass(10_000);
+  t.match(world.view(second, ["s1"]), { maySwitchOff: false, text: /stops db/ });
+});
+
+test("a replica whose constraint needs its host's role stops a change of that role", async (t) => {
+  const world = await drainWorld(t);
+  await world.deploy(spec("web", "good", { replicas: 3, constraints: ["role=worker"] }));
+  const problem = (role) =>
+    roleProblem({ name: "h1", machineId: "h1" }, role, world.cluster().catalog.registry);
+  t.match(problem("server"), /^web@.* runs on h1/);
+  t.equal(problem("worker"), null);
 });
 
 test("an undrain cancels it, and one that is stuck fails", async (t) => {

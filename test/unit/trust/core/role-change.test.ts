@@ -39,7 +39,7 @@ class World {
     const hosts = [...this.records.values()];
     const facts = { format: highestFormat, hosts: hosts.map((each) => ({ ...each, state: "up" })) };
     if (kind === "server" || kind === "worker")
-      this.records.set(name, withRequest({ hosts }, { name, role: kind, keepsKeys: false }, facts));
+      this.records.set(name, withRequest({ hosts }, { name, role: kind, keepsKeys: true }, facts));
     if (kind === "decline") this.records.set(name, withProblem(host, "no port"));
     if (kind === "certify") {
       const certified = withCertificateId(host, `id${++this.#ids}`);
