@@ -21,7 +21,7 @@ const projects = {
 
 await using lab = await Lab.up(3);
 const [h1] = lab.hosts;
-await formCluster(lab, ["server", "worker"]);
+await formCluster(lab, ["server", "server"]);
 for (const [project, services] of Object.entries(projects)) {
   for (const [name, keys] of Object.entries(services))
     h1.write(
@@ -45,7 +45,7 @@ await run(h1, "systemd-run bash /root/load; agent credentials create alice --rol
 await sleep(loadSeconds * 1000);
 
 await using browser = await browserOn(h1);
-const { page } = await openPage(browser, { viewport: { width: 1280, height: 720 }, deviceScaleFactor: 1.5 });
+const { page } = await openPage(browser, { viewport: { width: 1280, height: 760 }, deviceScaleFactor: 1.5 });
 await page.goto(await startUi(h1, "ui", "--credentials alice.credentials"));
 await page.getByLabel("Time range").selectOption("Last 10 min");
 await page.getByText("Requests per second").waitFor();

@@ -48,7 +48,14 @@ test("the verdict", async (t) => {
   t.same(verdictOf(healthy, lists), { tone: "good", headline: "Everything is healthy" });
   t.match(verdictOf({ ...healthy, cluster: { leader: null } }, lists), { tone: "bad", headline: /unknown/ });
   const problems = [
-    { id: "route:a.test", kind: "route-failing", severity: "critical", message: "it fails", causedBy: null },
+    {
+      id: "route:a.test",
+      kind: "route-failing",
+      severity: "critical",
+      message: "it fails",
+      command: "agent route list",
+      causedBy: null,
+    },
   ];
   const warnings = [{ problem: "no authentication", advice: "see the guide" }];
   t.same(verdictOf({ ...healthy, findings: { problems: [], warnings } }, { ...lists, problems }), {
@@ -193,10 +200,11 @@ test("a problem keeps the server's advice, and appears below its cause", async (
     id,
     causedBy,
     message: `${id} is down`,
-    advice: `fix ${id}`,
+    advice: `run fix ${id}`,
+    command: `fix ${id}`,
   });
   t.match(withEffects([problem("h9", null), problem("web", "h9"), problem("db", "ended")]), [
-    { message: "h9 is down", advice: "fix h9", effects: [{ advice: "fix web" }] },
+    { message: "h9 is down", advice: "run `fix h9`", effects: [{ advice: "run `fix web`" }] },
     { message: "db is down" },
   ]);
 });
