@@ -15,6 +15,8 @@ export interface MinutePoints {
 /** A host keeps this many for a server that has missed a turn. */
 export const recentMinutesMax = 5;
 const servicesMax = 1000;
+/** Of one server. Each grows to half a megabyte, on the disk of the store. */
+const filesMax = 1000;
 const serviceName = /^[\w.-]{1,200}$/;
 
 /** The name of the server that copies a host. A change of the servers moves few copies (rendezvous hashing). */
@@ -38,6 +40,16 @@ export function readRecentPoints(json: unknown): MinutePoints[] {
       return typeof name === "string" && serviceName.test(name) ? [[name, pointOf(point)] as const] : [];
     });
     return { minute, host: pointOf(host), services: named };
+  });
+}
+
+/** Leaves out the services that the host neither ran nor served. Beyond its share of the files, those with a replica come first. */
+export function worthCopying(recent: readonly MinutePoints[], hosts: number): MinutePoints[] {
+  return recent.map((each) => {
+    const byName = each.services.toSorted(([a], [b]) => (a < b ? -1 : 1));
+    const running = byName.filter(([, point]) => point.memoryBytes);
+    const served = byName.filter(([, point]) => !point.memoryBytes && point.requestsPerSecond);
+    return { ...each, services: [...running, ...served].slice(0, Math.ceil(filesMax / hosts)) };
   });
 }
 

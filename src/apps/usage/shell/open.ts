@@ -10,6 +10,7 @@ import type { AppsContext, Runtime } from "../../runtime/open.ts";
 import { Catalog } from "../../services/core/catalog.ts";
 import { ServiceError } from "../../spec/errors.ts";
 import { volumesDirectory } from "../../spec/volumes.ts";
+import { worthCopying } from "../core/copies.ts";
 import { minuteMs } from "../core/history.ts";
 import { percentFull, type Sample } from "../core/samples.ts";
 import { HistoryCopies } from "../host/history-copies.ts";
@@ -98,10 +99,12 @@ async function keepCopies(
   for (let round = 0; ; round++) {
     await sleep(clock, minuteMs + copyDelayMs - (clock.wallMs() % minuteMs), scope.signal);
     if (scope.signal.aborted) return;
-    if (units.view.registry.units.size === 0) continue;
     try {
-      for (const { machineId, value } of await cluster.recentPoints()) await copies.write(machineId, value);
       if (round % 60 === 0) await copies.prune(clock.wallMs());
+      if (units.view.registry.units.size === 0) continue;
+      const hosts = await cluster.recentPoints();
+      for (const { machineId, value } of hosts)
+        await copies.write(machineId, worthCopying(value, hosts.length));
     } catch (error) {
       logger.debug({ problem: messageOf(error) }, "failed to copy the usage of other hosts");
     }
