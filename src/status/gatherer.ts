@@ -41,7 +41,7 @@ interface StatusModules extends HostParts {
   readonly probe?: Probe;
   readonly format?: () => number;
   /** Those in the leader's list that concern the store, its backups and security. Null if there is no list. */
-  readonly leaderProblems?: () => Promise<readonly StatusProblem[] | null>;
+  readonly leaderProblems?: () => Promise<readonly (StatusProblem & { readonly id: string })[] | null>;
 }
 
 export class StatusGatherer implements StatusSource {
@@ -95,11 +95,12 @@ export class StatusGatherer implements StatusSource {
     const memberId = this.#modules.server ? hex(this.#modules.server.identity.memberId) : "";
     const self = { ...this.#self, memberId, version: agentVersion };
     const hosts = secured?.hosts ?? plainHosts(self, probed, reported);
-    const shared = listed ?? sharedProblems({ alarms, network: isOwnHostOnly ? null : network, secured });
+    const seen = sharedProblems({ alarms, network: isOwnHostOnly ? null : network, secured });
+    const shared = new Map([...seen, ...(listed ?? [])].map((each) => [each.id, each])).values();
     const problems = [
       ...storeProblems(cluster, hosts, unitsProblem),
       ...this.#ownProblems(areUnitsWanted && !isOwnHostOnly, refusal),
-      ...shared.map(({ problem, advice, kind }) => ({ problem, advice, ...(kind && { kind }) })),
+      ...Array.from(shared, ({ problem, advice, kind }) => ({ problem, advice, ...(kind && { kind }) })),
     ];
     return {
       self,

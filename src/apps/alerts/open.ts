@@ -34,7 +34,7 @@ interface Context extends AppsContext, OpenIngress {
 
 interface OpenAlerts {
   /** See status/gatherer.ts. */
-  leaderProblems(): Promise<readonly StatusProblem[] | null>;
+  leaderProblems(): Promise<readonly (StatusProblem & { readonly id: string })[] | null>;
 }
 
 /** A leader that has lost its quorum must still be scraped. */
@@ -110,7 +110,7 @@ export function openAlerts(context: Context): OpenAlerts {
       return listed
         .filter(isOfTheCluster)
         .map(withAdvice)
-        .map(({ kind, message, advice }) => ({ kind, problem: message, advice }));
+        .map(({ id, kind, message, advice }) => ({ id, kind, problem: message, advice }));
     },
   };
 }
