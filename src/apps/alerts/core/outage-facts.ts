@@ -6,7 +6,7 @@ import { routesIn } from "../../spec/endpoints.ts";
 import { projectOf } from "../../spec/names.ts";
 import { routeId } from "../../spec/route.ts";
 import type { Facts } from "./facts.ts";
-import type { Cause, OutageFacts, ProxyHost } from "./route-outages.ts";
+import { type Cause, causeRanks, type OutageFacts, type ProxyHost } from "./route-outages.ts";
 import type { ClusterProblem } from "./views.ts";
 
 interface Sources extends Pick<Facts, "cluster" | "hosts"> {
@@ -16,7 +16,6 @@ interface Sources extends Pick<Facts, "cluster" | "hosts"> {
   readonly problems: readonly ClusterProblem[];
 }
 
-const ranks = { problem: 1, rollout: 2, host: 3, stopped: 4 } as const;
 /** How long before the first failure something can have caused it. */
 const leadMs = { host: 60_000, rollout: 120_000 } as const;
 /** A host is found silent some seconds after its requests began to fail. */
@@ -36,6 +35,10 @@ export function outageFacts(sources: Sources): OutageFacts {
     wallMs,
     self,
     hosts,
+    isAddressServed: hosts.some(
+      ({ machine, state }) =>
+        state === "reporting" && cluster.table.descriptionOf(machine)?.ingressAddress?.isHeld,
+    ),
     services,
     causeOf: (service, period) => causeOf(service, period, hosts, sources),
   };
@@ -50,7 +53,7 @@ function proxyHosts({ cluster, hosts, dead }: Sources): ProxyHost[] {
       machine,
       name,
       history: table.descriptionOf(machine)?.ingress?.history,
-      cause: { rank: ranks.host, text: `${name} ${planned ?? "went down"}` },
+      cause: { rank: causeRanks.host, text: `${name} ${planned ?? "went down"}` },
     };
     if (isReporting(machine, cluster))
       return {
@@ -71,7 +74,7 @@ function causeOf(
 ): Cause | null {
   const state = catalog.state(service);
   if (!state) return null;
-  if (goalOf(state)?.replicas === 0) return { rank: ranks.stopped, text: `${service} was stopped` };
+  if (goalOf(state)?.replicas === 0) return { rank: causeRanks.stopped, text: `${service} was stopped` };
   const project = projectOf(service);
   const own = problems.filter((each) => each.project === project && each.severity === "critical");
   const blamed = problems.filter(({ id }) => own.some(({ causedBy }) => causedBy === id));
@@ -83,15 +86,15 @@ function causeOf(
   if (lost) return lost.cause;
   const failover = catalog.standby(project)?.failover;
   if (failover && failover.time > startedAt - leadMs.host && failover.time < endedAt + detectionMs)
-    return { rank: ranks.host, text: `${project} failed over from ${failover.from} to ${failover.to}` };
-  if (blamed[0]) return { rank: ranks.host, text: `${blamed[0].subject} had a fault` };
+    return { rank: causeRanks.host, text: `${project} failed over from ${failover.from} to ${failover.to}` };
+  if (blamed[0]) return { rank: causeRanks.host, text: `${blamed[0].subject} had a fault` };
   const { rollout } = state;
   if (rollout.startedAt > startedAt - leadMs.rollout && rollout.startedAt < endedAt)
-    return { rank: ranks.rollout, text: `a new version of ${service} was being deployed` };
+    return { rank: causeRanks.rollout, text: `a new version of ${service} was being deployed` };
   const down = own.find(({ kind }) => kind === "service-down" || kind === "service-crashing");
   if (!down) return null;
   return {
-    rank: ranks.problem,
+    rank: causeRanks.problem,
     text: `${down.subject} ${down.kind === "service-down" ? "was down" : "kept crashing"}`,
   };
 }

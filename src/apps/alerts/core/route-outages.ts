@@ -20,6 +20,9 @@ export interface Cause {
   readonly text: string;
 }
 
+/** A service that was stopped on purpose has no outage. */
+export const causeRanks = { problem: 1, rollout: 2, host: 3, stopped: 4 } as const;
+
 interface Span extends FailureSpan {
   readonly machine: string;
 }
@@ -68,6 +71,8 @@ export interface OutageFacts {
   /** The leader's own machine. */
   readonly self: string;
   readonly hosts: readonly ProxyHost[];
+  /** A host that reports has the ingress address, which the clients follow. */
+  readonly isAddressServed?: boolean;
   /** By route ID. */
   readonly services: ReadonlyMap<string, string>;
   readonly causeOf: (
@@ -89,6 +94,8 @@ const failuresMin = 3;
 const serverErrorsMsMin = 20_000;
 /** Longer than the burst of held requests after a failover shows in a recent rate, and by how much that rate lags. */
 const takeoverMs = { lasts: 15_000, lag: 7500 } as const;
+/** Below this rate, the recent one is mostly zero. The usual one shows half of a change after the lag. */
+const quiet = { rate: 0.5, lagMs: 150_000 } as const;
 /** The last report of a host that has been silent for longer has been dealt with. */
 const newGapMsMax = 10 * 60_000;
 /** Longer than the hosts keep their spans. */
@@ -101,8 +108,9 @@ const rateChange = { share: 0.15, min: 0.05 } as const;
 export function advance(stored: OutageRecord, facts: OutageFacts): OutageStep {
   const { wallMs, services } = facts;
   const recordedUntil = new Map(stored.recordedUntil.filter(([, time]) => wallMs - time < dayMs));
+  // The leader keeps the last report of a lost host for longer than `recordedUntil`.
   const isUnrecorded = ({ route, endedAt }: Span | Gap): boolean =>
-    services.has(route) && (endedAt ?? wallMs) > (recordedUntil.get(route) ?? 0);
+    services.has(route) && (endedAt ?? wallMs) > (recordedUntil.get(route) ?? wallMs - dayMs);
   const gaps = [...stored.gaps.map((gap) => followed(gap, facts)), ...newGaps(stored, facts)];
   const parts = [...spansOf(stored, facts), ...gaps]
     .filter(isUnrecorded)
@@ -117,7 +125,7 @@ export function advance(stored: OutageRecord, facts: OutageFacts): OutageStep {
     const isOver = !group.parts.some(isOpen) && wallMs - group.endedAt >= pauseMs && ended.length < endedMax;
     const cause = causeOf(group, service, stored, facts);
     const outage = outageOf(group, cause, { service, isOver });
-    if (outage) (isOver ? ended : ongoing).push(outage);
+    if (outage && cause.rank !== causeRanks.stopped) (isOver ? ended : ongoing).push(outage);
     // A gap that was too short must not be found again either.
     const isRemembered = outage !== null || group.parts.some(isGap);
     if (!isRemembered) continue;
@@ -215,8 +223,12 @@ function followed(gap: Gap, facts: OutageFacts): Gap {
   const until = (time: number): Gap => ({ ...gap, endedAt: Math.max(gap.startedAt + 1, Math.floor(time)) });
   if (!host || wallMs - gap.startedAt > dayMs) return until(wallMs);
   if (host.state === "reporting") return until(gap.takenOverAt ?? host.since);
-  if (totalRate(gap.route, "recent", facts) < gap.othersRate + gap.rate / 2)
-    return { ...gap, takenOverAt: null };
+  if (facts.isAddressServed) return until(wallMs);
+  const isTakenOver = (window: "usual" | "recent"): boolean =>
+    totalRate(gap.route, window, facts) >= gap.othersRate + gap.rate / 2;
+  const quietSince = wallMs - quiet.lagMs;
+  if (gap.rate < quiet.rate && quietSince > gap.startedAt && isTakenOver("usual")) return until(quietSince);
+  if (!isTakenOver("recent")) return { ...gap, takenOverAt: null };
   const takenOverAt = gap.takenOverAt ?? wallMs - takeoverMs.lag;
   return wallMs - takenOverAt >= takeoverMs.lag + takeoverMs.lasts
     ? until(takenOverAt)
