@@ -385,7 +385,7 @@ const commands = {
   "upgrade-stopped": "upgrade --cancel",
   "alert-failing": "alert test chat",
   "route-failing": "deploy",
-  "address-failed": "ingress set --address=",
+  "address-failed": "ingress status",
   "port-open": "deploy",
   "unit-failed": "unit stop plain.service",
   "unit-pending": "unit stop plain.service",

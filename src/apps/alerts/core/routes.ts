@@ -39,7 +39,10 @@ export function* routeFindings(
       severity: "critical",
       subject: "ingress",
       message: `no route is served, because no running host has the metadata ${settings.hosts}`,
-      ...remedy("agent ingress set --hosts=", "start such a host or, to serve routes on all hosts,"),
+      ...remedy(
+        "agent ingress status",
+        "start such a host, or serve routes on all hosts with agent ingress set --hosts=; to check that,",
+      ),
       holdMs: holdMs.proxy,
     };
   const rejecting = new Map(
@@ -144,8 +147,8 @@ export function* addressFindings(cluster: Cluster): Generator<Finding | string> 
     subject: view.address ?? "ingress",
     message: view.problem,
     ...remedy(
-      "agent ingress set --address=",
-      "fix the cause that agent ingress status shows or, to do without the address,",
+      "agent ingress status",
+      "this ends by itself after the repair, or if you give up the address with agent ingress set --address=; for the cause,",
     ),
     holdMs: holdMs.address,
   };

@@ -1,11 +1,13 @@
 /** The problems of one service or job. A string in place of a finding is the ID of an undecided problem. */
 
 import { problemOfText } from "../../../base/problem.ts";
+import { answersProbes } from "../../../units/core/host-state.ts";
 import { summaryOf } from "../../services/core/describe.ts";
 import { isBusy } from "../../services/core/job.ts";
 import {
   type Cluster,
   failsOver,
+  hasPrimaryElsewhere,
   hostName,
   lostVolumeOf,
   problemOf,
@@ -19,7 +21,7 @@ import { goalOf, isInProgress, relevantRuns, type ServiceState } from "../../ser
 import { replicaSetOf } from "../../services/core/replica-set.ts";
 import { projectOf } from "../../spec/names.ts";
 import { acknowledgement, deployCommand, type Remedy, remedy } from "../../spec/remedy.ts";
-import { nameOfMount, type Task, volumeId } from "../../spec/volumes.ts";
+import { nameOfMount, type Task, type Volume, volumeId } from "../../spec/volumes.ts";
 import type { Finding } from "./findings.ts";
 import type { OutageLog } from "./outages.ts";
 import { crashLoopRestarts, type RestartLog } from "./restarts.ts";
@@ -126,7 +128,7 @@ function jobFinding(state: ServiceState, { cluster, lost }: Context): Finding | 
       ...{ ...about(name), id, kind: "job-failed", severity: "warning", holdMs: holdMs.overrun },
       message: `the job ${name} skips its schedule, because ${run.unit} is still running`,
       since: state.lastTick,
-      ...acknowledgement(id, run.startedAt, `see agent logs ${name}; if the run may take this long,`),
+      ...acknowledgement(id, state.lastTick, `see agent logs ${name}; if the run may take this long,`),
     };
   if (isBusy(run, cluster.catalog.goalVersion(state)!)) return id;
   return {
@@ -243,19 +245,28 @@ function absentHostRemedy(
     .volumesIn(projectOf(service))
     .find((each) => each.subvolume && each.machine === host);
   if (pooled && replica.condition !== "live" && failsOver(service, cluster)) {
-    const command = `agent volume promote ${volumeId(pooled)}`;
+    const command = `agent project status ${projectOf(service)}`;
     return { message, advice: "its standby takes over, so no action is needed", command };
   }
   if (!volume || !advice) {
     const name = hostName(host, cluster);
     const removal = remedy(`agent machine remove ${name}`, `start ${name} again or, if it is gone for good,`);
-    return replica.machine !== null && replica.condition !== "live" ? removal : null;
+    if (replica.machine === null || replica.condition === "live") return null;
+    return replica.condition === "gone"
+      ? removal
+      : remedy("agent status", `wait for ${name} to respond, and`);
   }
-  return {
-    message,
-    advice,
-    command: `agent volume ${volume.subvolume ? "promote" : "restore"} ${volumeId(volume)}`,
-  };
+  return { message, advice, command: lostVolumeCommand(volume, cluster) };
+}
+
+/** The first way out that the advice names, unless that gives up all data. */
+function lostVolumeCommand(volume: Volume, cluster: Cluster): string {
+  const id = volumeId(volume);
+  if (answersProbes(volume.machine, cluster) && !cluster.table.isRemoved(volume.machine))
+    return "systemctl restart argosy";
+  if (volume.subvolume) return `agent volume promote ${id}`;
+  const isRestorable = volume.lastBackupAt !== null && !hasPrimaryElsewhere(volume, cluster.catalog);
+  return `agent volume ${isRestorable ? "restore" : "status"} ${id}`;
 }
 
 /** True while the service is stopped for a restore or an import that a user has started. The operation reports its own failure. */

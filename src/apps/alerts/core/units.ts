@@ -4,7 +4,7 @@ import type { Steps } from "../../../base/steps.ts";
 import { isGone } from "../../../units/core/host-state.ts";
 import type { Unit } from "../../../units/core/registry.ts";
 import type { Cluster } from "../../services/core/observe.ts";
-import { remedy } from "../../spec/remedy.ts";
+import { type Remedy, remedy } from "../../spec/remedy.ts";
 import type { Finding } from "./findings.ts";
 import { crashLoopRestarts } from "./restarts.ts";
 
@@ -49,11 +49,18 @@ function faultOf(
       return {
         kind: "unit-failed",
         message: `unit ${name} ${isLooping ? "keeps crashing" : "has failed"}`,
-        ...remedy(
-          `agent unit stop ${name}`,
-          `find the cause with agent logs ${name}; before you start the unit again,`,
-        ),
+        ...failedUnitRemedy(name, requirements.global),
       };
   }
   return null;
+}
+
+/** Stopping a global unit would also stop it on the hosts where it works. */
+function failedUnitRemedy(name: string, isGlobal: boolean): Remedy {
+  return isGlobal
+    ? remedy(`agent logs ${name}`, "this ends when the unit runs on that host again; for the cause,")
+    : remedy(
+        `agent unit stop ${name}`,
+        `find the cause with agent logs ${name}; before you start the unit again,`,
+      );
 }
