@@ -21,8 +21,9 @@ export function hasNewKernel(directory: string, { kernel, startedAt, now }: Boot
     return readdirSync(directory).some((name) => {
       const version = /^vmlinuz-(\d.*)$/.exec(name)?.[1];
       if (version === undefined || isOlder(version, kernel)) return false;
-      // The modification time is that of the package's build.
-      const installedAt = statSync(`${directory}/${name}`, { throwIfNoEntry: false })?.ctimeMs ?? 0;
+      // The modification time is that of the package's build, and the change time also moves with chmod.
+      const file = statSync(`${directory}/${name}`, { throwIfNoEntry: false });
+      const installedAt = file?.birthtimeMs || (file?.ctimeMs ?? 0);
       return installedAt > startedAt && installedAt <= now;
     });
   } catch {
@@ -30,9 +31,9 @@ export function hasNewKernel(directory: string, { kernel, startedAt, now }: Boot
   }
 }
 
-/** Compares the numbers in versions such as `6.1.0-28-amd64`. */
+/** Compares the numbers in versions such as `6.1.0-28-amd64` and `4.18.0-553.5.1.el8_10.x86_64`, up to the first word. */
 function isOlder(version: string, than: string): boolean {
-  const numbersOf = (text: string): number[] => (text.match(/\d+/g) ?? []).map(Number);
+  const numbersOf = (text: string): number[] => (/^[\d.-]*/.exec(text)![0].match(/\d+/g) ?? []).map(Number);
   const others = numbersOf(than);
   const differences = numbersOf(version).map((number, index) => number - (others[index] ?? 0));
   return (differences.find((difference) => difference !== 0) ?? 0) < 0;
