@@ -26,6 +26,8 @@ export interface RebootResult {
   readonly current: {
     readonly machine: string;
     readonly wasDrained: boolean;
+    /** Of the write with which this operation has drained it. */
+    readonly drainRevision?: number | undefined;
     readonly unhealthy: readonly string[];
   } | null;
   /** The order to that host: it reboots if this is its incarnation, and so only once. */

@@ -145,6 +145,8 @@ export class Reboots {
           write.add([put(registryKeys.metadata(machine, drainingKey), "true")]);
           operation.save(write, { current }, `${name}: draining`);
         });
+        const drainRevision = controller.cluster.catalog.registry.drains.get(machine);
+        await operation.update({ current: { ...operation.record.result.current!, drainRevision } });
       }
       const isDrained = (): Promise<void> =>
         this.#await(operation, () => this.#obstacle(machine, drainObstacle));
@@ -168,11 +170,13 @@ export class Reboots {
     await this.#await(operation, () => {
       const { incarnation = ends } = controller.cluster.table.machines.get(machine)?.report ?? {};
       const isBack = incarnation !== ends && isReporting(machine, controller.cluster);
-      if (isBack) return undefined;
+      if (isBack || controller.cluster.table.isRemoved(machine)) return undefined;
       const isWaiting =
         isReporting(machine, controller.cluster) && localObstacle(machine, controller.cluster);
       return isWaiting || `${name} has not come back from its reboot`;
     });
+    if (controller.cluster.table.isRemoved(machine))
+      throw conflict(`${name} was removed during its reboot; reboot the other hosts with a new command`);
     await this.#undrain(operation);
     await this.#await(operation, () => {
       const service = unhealthyServices(controller.cluster).find((each) => !before.includes(each));
@@ -182,9 +186,12 @@ export class Reboots {
   }
 
   #undrain(operation: Reboot): Promise<void> {
-    return this.#controller.change((_cluster, write) => {
+    return this.#controller.change(({ catalog }, write) => {
       const { current } = operation.record.result;
-      if (current && !current.wasDrained)
+      if (!current || current.wasDrained) return;
+      const revision = catalog.registry.drains.get(current.machine);
+      // A later revision is an operator's own drain.
+      if (revision !== undefined && revision === (current.drainRevision ?? revision))
         write.add([put(registryKeys.metadata(current.machine, drainingKey), "")]);
     });
   }

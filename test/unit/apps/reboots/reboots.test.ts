@@ -77,6 +77,16 @@ test("hosts reboot one at a time, after their replicas have left, also with a ne
   t.same(world.drained(), ["h3"], "a host that was drained before stays so");
 });
 
+test("a drain during the reboot outlasts it", async (t) => {
+  const world = await rebootWorld(t);
+  await world.deploy(spec("web"));
+  await world.run("reboot", ["h2"], false);
+  await world.pass(10_000);
+  await world.drain("h2");
+  await world.restart("h2");
+  t.same([world.last().state, world.drained()], ["succeeded", ["h2"]]);
+});
+
 test("it stops at a host that does not come back", async (t) => {
   const world = await rebootWorld(t);
   await world.run("reboot", ["h2", "h3"], false);
