@@ -4,6 +4,7 @@ import { problemOfText } from "../../../base/problem.ts";
 import { answersProbes } from "../../../units/core/host-state.ts";
 import { summaryOf } from "../../services/core/describe.ts";
 import { isBusy } from "../../services/core/job.ts";
+import { isMovedByDrain } from "../../services/core/maintenance.ts";
 import {
   type Cluster,
   failsOver,
@@ -161,7 +162,8 @@ function healthFinding(
   if (healthy > 0 || wanted === 0 || isFirst) outages.up(name);
   if (wanted === 0 || isFirst) return null;
   if (isRestoring(state, cluster)) return id;
-  const isPlanned = isRolling(state) || stoppingTasks(state, cluster).length > 0;
+  const isPlanned =
+    isRolling(state) || stoppingTasks(state, cluster).length > 0 || isMovedByDrain(name, cluster);
   if (isPlanned && healthy > 0) return null;
   if (isPlanned && replicas.some(({ condition, report }) => condition === "suspect" && !report)) return id;
   const { wallMs } = cluster;
@@ -252,6 +254,11 @@ function absentHostRemedy(
     const name = hostName(host, cluster);
     const removal = remedy(`agent machine remove ${name}`, `start ${name} again or, if it is gone for good,`);
     if (replica.machine === null || replica.condition === "live") return null;
+    if (cluster.table.isRemoved(host))
+      return remedy(
+        "agent status",
+        `${name} was removed, so its replicas move after the agent TTL; to see that,`,
+      );
     return replica.condition === "gone"
       ? removal
       : remedy("agent status", `wait for ${name} to respond, and`);

@@ -96,8 +96,38 @@ export function moveObstacle(machine: string, cluster: Cluster): string | undefi
     !isDrainedHost(id, catalog);
   if (table.descriptionOf(machine)?.ingressAddress?.isHeld && [...table.machines.keys()].some(mayTakeAddress))
     return "the ingress address has not moved";
-  const held = [...catalog.names].find((name) => catalog.endpoints(name)?.hold);
-  return held && `${held} is starting`;
+  const isDraining = isBeingDrained(machine, catalog.registry);
+  const starting = [...catalog.names].find(
+    (name) => catalog.endpoints(name)?.hold || (isDraining && startsSinceDrain(name, machine, cluster)),
+  );
+  return starting && `${starting} is starting`;
+}
+
+/** Whether a running drain or reboot is stopping a replica of the service, or waiting for its successor. */
+export function isMovedByDrain(service: string, cluster: Cluster): boolean {
+  const { catalog } = cluster;
+  return [...catalog.registry.drains.keys()].some(
+    (machine) =>
+      (catalog.hasStopping(service, machine) || startsSinceDrain(service, machine, cluster)) &&
+      isBeingDrained(machine, catalog.registry),
+  );
+}
+
+function isBeingDrained(machine: string, registry: Registry): boolean {
+  const operation = drainOperationOf(machine, registry);
+  return operation !== undefined && isActive(operation);
+}
+
+/** A replica that stops first leaves nothing on the host to wait for. */
+function startsSinceDrain(service: string, machine: string, cluster: Cluster): boolean {
+  const { catalog } = cluster;
+  const state = catalog.state(service);
+  if (!state || catalog.goalVersion(state)?.spec.mode !== "service") return false;
+  const drainedAt = catalog.registry.drains.get(machine) ?? Number.POSITIVE_INFINITY;
+  return replicasOf(service, cluster).some(
+    (each) =>
+      each.machine !== null && ["pending", "starting"].includes(each.health) && each.unit.order > drainedAt,
+  );
 }
 
 /** A member of a database that must be up before the one that stays on this host stops. */

@@ -117,6 +117,19 @@ test("a replica whose constraint needs its host's role stops a change of that ro
   t.equal(problem("worker"), null);
 });
 
+test("it waits for the successor of a replica that stops first", async (t) => {
+  const world = await drainWorld(t);
+  await world.deploy(spec("queue", "good", { rollout: { order: "stop-first" } }));
+  const [{ host }] = world.running.values();
+  for (const name of names) world.faults.set(name, { health: "starting" });
+  await world.drain(host);
+  await world.pass(30_000);
+  t.match(world.view(host, ["s1"]), { maySwitchOff: false, text: /queue is starting/ });
+  for (const { set } of world.running.values()) set({ health: "stable" });
+  await world.pass(20_000);
+  t.match(world.drains(), [{ state: "succeeded" }]);
+});
+
 test("an undrain cancels it, and one that is stuck fails", async (t) => {
   const world = await drainWorld(t);
   await world.deploy(spec("web", "good", { replicas: 3 }));
