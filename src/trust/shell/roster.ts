@@ -204,7 +204,8 @@ export class Roster {
       member.ID === server.identity.memberId
         ? clock.now()
         : (progress.get(MemberId(member.ID))?.heardAt ?? Number.NEGATIVE_INFINITY) + stalledMs;
-    return { ...host, raftContactAt: Math.min(heardAt, clock.now()) };
+    const follows = (progress.get(MemberId(member.ID))?.match ?? 0) > 0;
+    return { ...host, raftContactAt: Math.min(heardAt, clock.now()), follows };
   }
 
   /** An upgrade takes contact since a restart as proof that check-ins work, so raft does not count on a newer connection. */

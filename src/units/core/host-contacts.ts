@@ -8,6 +8,8 @@ export interface JoinedHost {
   readonly machineId: string;
   /** For a server, the time of its last raft message. */
   readonly raftContactAt?: number | undefined;
+  /** For a server, whether it has accepted entries of this leader. */
+  readonly follows?: boolean;
 }
 
 export class HostContacts {
@@ -51,7 +53,9 @@ export class HostContacts {
 
   /** The state in `agent status`. */
   listedState(host: JoinedHost, now: number): "up" | "down" | "unknown" {
-    const at = this.contactAt(host) ?? Number.NEGATIVE_INFINITY;
+    // A check-in that went to a lost leader has to time out first, so until then raft alone counts.
+    const mayBeLate = host.follows && now < this.#leadingSince + hostTimings.serverCheckIn;
+    const at = (mayBeLate ? host.raftContactAt : this.contactAt(host)) ?? Number.NEGATIVE_INFINITY;
     // The workers of a large cluster need time to find a new leader.
     const mayBeSearching = this.#awaits(host, hostTimings.down * (this.#stretch - 1), now);
     if (at < this.#leadingSince && mayBeSearching) return "unknown";

@@ -28,6 +28,8 @@ test("a new leader waits for a host, unless it is stored as gone", async (t) => 
   t.ok(contacts.awaitsCheckIn(late, 2999));
   t.notOk(contacts.awaitsCheckIn(late, 3000));
   t.notOk(contacts.awaitsCheckIn(gone, 0));
+  const follower = (now) => contacts.listedState({ ...late, follows: true, raftContactAt: now }, now);
+  t.same([follower(6000), follower(15_000)], ["up", "down"], "a server that follows has longer");
   t.notOk(contacts.isOutOfContact(late, 2999));
   t.ok(contacts.isOutOfContact(late, 3000));
   contacts.setHosts(hostsOf(100));
