@@ -199,7 +199,9 @@ function healthFinding(
         ] as const)
       : (["service-degraded", `is degraded (${counts})`] as const);
   const message = `${name} ${text}${cause ? `: ${cause}` : ""}`;
-  const fix = crashing
+  // A paused rollout refuses a restart.
+  const needsDeploy = crashing || rollout.phase === "paused";
+  const fix = needsDeploy
     ? remedy(deployCommand(projectOf(name)), `fix the cause that agent logs ${name} shows, and`)
     : restartAfterFix(name, "agent service status");
   return {
