@@ -6,7 +6,7 @@ import type { User } from "../../spec/users.ts";
 import { bodyRules } from "./body.ts";
 import { compressionLines } from "./compression.ts";
 import { checkerRule, forwardAuthRules, identityRules, type LoginPlan } from "./forward-auth.ts";
-import { gateMarkRule, isGateRejection } from "./gate.ts";
+import { gateMarkRule, gateUncompressedRules, isGateRejection } from "./gate.ts";
 import { watchRules } from "./hangs.ts";
 import { reconnectLines, streamRule } from "./hold.ts";
 import { exactTimeRule } from "./latency.ts";
@@ -106,6 +106,7 @@ export function renderBackend(planned: PlannedRoute, context: BackendContext): s
         ]),
     route.gate && gateMarkRule(route.gate),
     ...(route.gate && !redirect ? reconnectLines(context.directory) : []),
+    ...(route.gate && route.compress ? gateUncompressedRules : []),
     ...(route.compress ? compressionLines : []),
     ...(redirect ? redirectRules(route, redirect) : []),
     ...(route.stripPrefix ? stripRules(route.path) : []),

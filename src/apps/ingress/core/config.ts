@@ -17,7 +17,7 @@ import {
 import { bodyFilter, headSizeRules } from "./body.ts";
 import { streamScript } from "./compression.ts";
 import { cookieBytesMax, forwardAuthScript, type LoginPlan, loginFrontendLines } from "./forward-auth.ts";
-import { gateGlobalLines, gateRules, gateScript } from "./gate.ts";
+import { gateGlobalLines, gateIndirectRules, gateRules, gateScript } from "./gate.ts";
 import { hangRules, pathTable } from "./hangs.ts";
 import {
   holdRules,
@@ -54,7 +54,9 @@ export interface ProxyConfig {
   readonly maps: ReadonlyMap<string, string>;
 }
 
-type MapPaths = Readonly<Record<"routes" | "normalized" | "challenges" | "names" | "limited", string>>;
+type MapPaths = Readonly<
+  Record<"routes" | "normalized" | "challenges" | "names" | "limited" | "gated", string>
+>;
 
 /** The trusted proxies that a request may have passed. */
 const hopsMax = 4;
@@ -135,6 +137,10 @@ export function renderConfig(input: ConfigInput): ProxyConfig {
     limited: addMap(
       "limited",
       routes.filter(({ rateLimit }) => rateLimit).map((route) => [backendName(route), "yes"]),
+    ),
+    gated: addMap(
+      "gated",
+      routes.filter(({ gate }) => gate).map((route) => [backendName(route), "yes"]),
     ),
     names: addMap(
       "names",
@@ -324,6 +330,7 @@ function frontend(name: "Http" | "Https", input: ConfigInput, maps: MapPaths): s
     `http-request track-sc1 src,ipmask(32,64) table Streams if ${isMultiplexed}`,
     `http-request return status 429 if { sc1_conn_cur gt ${Math.ceil(connections / 4)} }`,
     ...directRules,
+    ...(hasGate(input) ? gateIndirectRules(maps.gated) : []),
     ...holdRules(directory),
     // After a reload, the old worker passes new requests to the current one, which has the current routes and targets.
     `http-request set-var(txn.passed) bool(1) if { stopping } || ${isReleased} || ${needsSecondPass}`,

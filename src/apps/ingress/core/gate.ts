@@ -35,6 +35,27 @@ export function gateMarkRule(project: string): string {
   return `http-request set-var(txn.gate) str(${project}) if !{ method GET HEAD OPTIONS } || { req.hdr(upgrade) -m found }`;
 }
 
+/**
+ * In HAProxy 2.6, a `tcp-response` rule that waits lets the replica's FIN close the client's side, unless the response is sent at once. A
+ * held response would be lost, and the client would repeat its request. So no such rule may wait for one: a direct request (repeats.ts)
+ * takes the second pass instead. For the frontends, after `directRules`.
+ */
+export function gateIndirectRules(gatedMap: string): string[] {
+  return [
+    ".if version_before(3.0)",
+    `http-request unset-var(txn.once) if { var(txn.route),map(${gatedMap}) -m found }`,
+    ".endif",
+  ];
+}
+
+/** For the same reason, a response that is held skips the rule of `compressionLines`, and so must not be compressed. */
+export const gateUncompressedRules: readonly string[] = [
+  ".if version_before(3.0)",
+  "http-request del-header accept-encoding if { var(txn.gate) -m found }",
+  "tcp-response content accept if { var(txn.gate) -m found }",
+  ".endif",
+];
+
 /** A condition for `http-after-response` rules. */
 export const isGateRejection = "{ var(txn.unconfirmed) -m found }";
 

@@ -3,7 +3,7 @@ import { once } from "node:events";
 import { statSync } from "node:fs";
 import * as http from "node:http";
 import * as http2 from "node:http2";
-import { type AddressInfo, connect } from "node:net";
+import { type AddressInfo, connect, createServer } from "node:net";
 import { setTimeout as pause } from "node:timers/promises";
 import tap, { test } from "tap";
 import { WebSocket } from "ws";
@@ -60,12 +60,28 @@ const grpc = await listen(
   }),
   "127.0.1.3",
 );
+/** Its response and its FIN arrive together, because the proxy is paused while they are sent. */
+const closing = await listen(
+  createServer((socket) => {
+    const response = "HTTP/1.1 200 OK\r\nconnection: close\r\ncontent-length: 4\r\n\r\ndone";
+    socket.on("error", () => {});
+    socket.on("data", async (chunk) => {
+      if (!`${chunk}`.endsWith("x")) return;
+      const { current } = await new RuntimeApi(runDirectory).processes();
+      process.kill(current, "SIGSTOP");
+      socket.end(response, () => process.kill(current, "SIGCONT"));
+    });
+  }),
+  "127.0.1.4",
+);
 const site = to([web], { http: "allow", gate: "shop" });
 const routes = [
   site,
   to([eager], { path: "/", host: "eager.test", http: "only", gate: "shop", compress: true, timeoutMs: 1000 }),
   to([grpc], { path: "/grpc", h2c: true, gate: "shop" }),
   to([web], { path: "/private", gate: "shop", forwardAuth: { service: "web", port: 8080, path: "/check" } }),
+  to([closing], { path: "/closing", gate: "shop" }),
+  to([closing], { path: "/compressed", gate: "shop", compress: true }),
   to([web], { path: "/async", http: "allow" }),
 ];
 await world.serve(routes, { certificates: [world.certificate(".a", 1, ["a.test"])] });
@@ -125,6 +141,15 @@ test("the response to a write waits for one call", async (t) => {
   const early = { headers: { "content-length": 100_000 } };
   t.equal((await confirmed(t, post("http://eager.test/", early))).text, "done");
   t.same(calls, []);
+});
+
+test("a replica that closes its connection does not make a client repeat its request", async (t) => {
+  const session = connectH2();
+  t.teardown(() => session.destroy());
+  for (const path of ["/closing", "/compressed", "/closing"]) {
+    const reply = requestH2(session, { ":path": path, "content-length": 1 }, "x").catch((error) => error);
+    t.match(await confirmed(t, reply), { text: "done" }, path);
+  }
 });
 
 test("a wait outlasts timeout=, a reload and a restart of the agent without the registry", async (t) => {
