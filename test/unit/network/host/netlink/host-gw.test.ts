@@ -44,10 +44,11 @@ test("two hosts are each other's gateways", { skip: whyNot() }, async (t) => {
   });
 
   await t.test("a host behind a router is named", async (t) => {
+    // The two hosts choose their own subnets among the first hundred.
     const value = '{"PublicIP":"192.168.99.9","BackendType":"host-gw"}';
-    await pair.kv.put({ key: pair.key("subnets/10.5.99.0-24"), value: Buffer.from(value) });
+    await pair.kv.put({ key: pair.key("subnets/10.5.199.0-24"), value: Buffer.from(value) });
     await until("said", async () => (await a.ask()).status.problem?.includes("192.168.99.9") ?? false);
-    t.notMatch(a.ip("route"), "10.5.99.0");
+    t.notMatch(a.ip("route"), "10.5.199.0");
   });
   t.not(own, peer);
 });
