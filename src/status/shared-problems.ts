@@ -1,5 +1,5 @@
 /** The problems of the whole cluster that any host can see. The leader lists them, and a host falls back on them without that list. */
-import { plainOverlayProblem } from "../network/core/exposure.ts";
+import { encryptionCommand, plainOverlayProblem } from "../network/core/exposure.ts";
 import type { NetworkModule } from "../network/shell/module.ts";
 import type { SecurityProblem } from "../trust/security.ts";
 
@@ -47,5 +47,5 @@ function plainOverlays(network: NetworkModule, unencrypted: readonly string[]): 
     .filter((lease) => lease.network === name)
     .map(({ publicIp }) => ({ address: publicIp, allowsUnencrypted: unencrypted.includes(publicIp) }));
   const problem = configText ? plainOverlayProblem(configText, hosts) : null;
-  return problem ? [{ ...problem, id: "overlay", command: "agent net config set" }] : [];
+  return problem ? [{ ...problem, id: "overlay", command: encryptionCommand(configText!) }] : [];
 }

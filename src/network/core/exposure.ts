@@ -61,8 +61,12 @@ function exposedAddresses(configText: string, hosts: readonly OverlayHost[]): st
   return `${exposed.length === 1 ? "address" : "addresses"} ${exposed.slice(0, listedMax).join(", ")}${more}`;
 }
 
+export function encryptionCommand(configText: string): string {
+  return `agent net config set ${shellWord(withBackend(configText, "wireguard"))}`;
+}
+
 function encryptionAdvice(configText: string): string {
-  const command = `agent net config set ${shellWord(withBackend(configText, "wireguard"))}`;
+  const command = encryptionCommand(configText);
   return `to encrypt it, check each host with agent doctor --backend wireguard, allow UDP 51820 between the hosts, run ${command} on a server, and restart the services`;
 }
 
