@@ -119,6 +119,7 @@ const checksOf = (subnet: string): Readonly<Record<string, readonly Check[]>> =>
   Monitoring: [
     ["agent status", /h2 +worker .* up/],
     ["agent top", /web\.shop/],
+    "agent problem list",
     ["agent events", /version 1 is deployed/],
     // It exits with 1, because the lab has no authentication.
     ["agent doctor || true", /passed +versions +\S+ on 2 hosts/],

@@ -188,8 +188,8 @@ const units: readonly OfAgent[] = [
     name: "fence-too-late",
     what: "a partitioned machine stops its units after the engine has reassigned them",
     file: "src/units/shell/machine-loop.ts",
-    find: "until: Instant(sentAt + fenceMs(ttlMs))",
-    replace: "until: Instant(sentAt + 10 * fenceMs(ttlMs))",
+    find: "until = Instant(sentAt + fenceMs(ttlMs))",
+    replace: "until = Instant(sentAt + 10 * fenceMs(ttlMs))",
   },
 ];
 

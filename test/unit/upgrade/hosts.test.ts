@@ -12,6 +12,7 @@ async function observedState(url) {
     machines: async () => [],
     server: { store: { members: { list: () => [] } }, admin: { call: async () => ({ alarms: [] }) } },
     security: {
+      servers: async () => [],
       hostAddresses: async () => [{ name: "w1", url }],
       status: async () => ({ hosts: [{ name: "w1", state: ++reads > 4 ? "up" : "down" }] }),
     },

@@ -229,7 +229,7 @@ test("a full minority falls behind alone, sends its clients away, and catches up
     t.match(snapshot.stderr, /Error: .*disk is stalled or full/);
   });
   const { problems } = await new ApiClient(urls[0]!).call("GET /argosy/v1/status");
-  t.match(problems.join("\n"), /disk is almost full.*this server is behind/s);
+  t.match(problems.join("\n"), /this server is behind.*disk is almost full/s);
   const cli = new ApiClient(urls.join());
   await cli.call("GET /argosy/v1/status");
   t.equal(cli.endpoint, urls[1]);
