@@ -177,7 +177,11 @@ function switchOffProblem(
   const member = memberObstacle(machine, cluster);
   if (member) return `must stay on while ${member}`;
   const interrupted = new Set(occupants.flatMap(({ interrupts }) => interrupts ?? []));
-  return interrupted.size > 0 ? `switching it off stops ${[...interrupted].join(", ")}` : undefined;
+  if (interrupted.size > 0) return `switching it off stops ${[...interrupted].join(", ")}`;
+  const { catalog } = cluster;
+  const projects = new Set([...catalog.names].map(projectOf));
+  const copied = [...projects].filter((project) => catalog.standby(project)?.standby === machine);
+  return copied.length > 0 ? `it still has the standby of ${copied.join(", ")}` : undefined;
 }
 
 /** A drained server may be switched off at any moment, so two drained servers never count on each other. */
