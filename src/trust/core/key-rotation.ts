@@ -38,7 +38,7 @@ const unsavedKey = {
 const exposedKeys = {
   id: "exposed-keys",
   problem: "a demoted server has known a key that the cluster still trusts",
-  advice: "renew the credentials and start the hosts that agent ca status lists, then run agent ca retire",
+  advice: "replace the credentials and tokens that agent ca status lists, then run agent ca retire",
   command: "agent ca retire",
 };
 

@@ -96,6 +96,8 @@ const serverErrorsMsMin = 20_000;
 const takeoverMs = { lasts: 15_000, lag: 7500 } as const;
 /** Below this rate, the recent one is mostly zero. The usual one shows half of a change after the lag. */
 const quiet = { rate: 0.5, lagMs: 150_000 } as const;
+/** The usual time that the ingress address takes to move. A leader may first look at a lost host well after that. */
+const addressMoveMs = 4000;
 /** The last report of a host that has been silent for longer has been dealt with. */
 const newGapMsMax = 10 * 60_000;
 /** Longer than the hosts keep their spans. */
@@ -208,7 +210,7 @@ function newGaps(stored: OutageRecord, facts: OutageFacts): Gap[] {
           host: name,
           cause,
           startedAt: Math.floor(since),
-          endedAt: null,
+          endedAt: facts.isAddressServed ? Math.floor(Math.min(facts.wallMs, since + addressMoveMs)) : null,
           rate,
           othersRate: totalRate(route, "usual", facts),
           takenOverAt: null,

@@ -199,11 +199,7 @@ function healthFinding(
         ] as const)
       : (["service-degraded", `is degraded (${counts})`] as const);
   const message = `${name} ${text}${cause ? `: ${cause}` : ""}`;
-  // A paused rollout refuses a restart.
-  const needsDeploy = crashing || rollout.phase === "paused";
-  const fix = needsDeploy
-    ? remedy(deployCommand(projectOf(name)), `fix the cause that agent logs ${name} shows, and`)
-    : restartAfterFix(name, "agent service status");
+  const fix = healthRemedy(state, failing, crashing !== undefined);
   return {
     ...{ ...about(name), id, kind, severity: healthy === 0 ? "critical" : "warning" },
     message,
@@ -218,6 +214,19 @@ function healthFinding(
           ? holdMs.usual
           : holdMs.slow,
   };
+}
+
+function healthRemedy(state: ServiceState, failing: readonly Replica[], isCrashing: boolean): Remedy {
+  const { name, stable, rollout } = state;
+  if (isRolling(state) && stable)
+    return remedy(`agent service rollback ${name}`, "the rollout fails at its deadline; to end it now,");
+  // A paused rollout refuses a restart.
+  if (isCrashing || rollout.phase === "paused")
+    return remedy(deployCommand(projectOf(name)), `fix the cause that agent logs ${name} shows, and`);
+  const isStarting = ({ health, report }: Replica): boolean => health === "starting" && !report?.restarts;
+  const restart = restartAfterFix(name, "agent service status");
+  if (failing.length === 0 || !failing.every(isStarting)) return restart;
+  return { ...restart, advice: `it is starting, so wait; if that takes too long, ${restart.advice}` };
 }
 
 /** A restart does not help a replica whose host is away. The replica's own problem ends with the advice for its volume. */

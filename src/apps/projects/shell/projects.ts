@@ -61,7 +61,7 @@ import {
 import { liveReleaseOf } from "../../services/core/releases.ts";
 import { draftWithSecrets, oldSecretsOf } from "../../services/core/secret-values.ts";
 import { latestSpecsOf, misplacedVolumes, settingOf } from "../../services/core/standby.ts";
-import { standbyProblems } from "../../services/core/standby-problems.ts";
+import { standbyProblemTexts } from "../../services/core/standby-problems.ts";
 import type { DeployResponse, ServiceSummary } from "../../services/core/views.ts";
 import type { Write } from "../../services/core/writes.ts";
 import { type Controller, freesSpace } from "../../services/shell/controller.ts";
@@ -177,7 +177,7 @@ export class Projects {
             promise: promiseOf(project, record, cluster.failoverObstacle, cluster.catalog),
             lastDrill,
             drillEveryMs,
-            problems: standbyProblems(project, cluster).map(({ message, advice }) => `${message}; ${advice}`),
+            problems: standbyProblemTexts(project, cluster),
           }
         : null,
       deploys: this.#recordOf(project).deploys.map(viewOf),

@@ -55,7 +55,7 @@ export function standbyProblems(project: string, cluster: Cluster): StandbyProbl
       "standby-unfit",
       `${project} would not start on its standby ${hostName(standby, cluster)}: ${record.obstacle}`,
       // The standby would have moved if another host were fit.
-      remedy("agent machine add", "fix the cause or, to give the standby another host,"),
+      remedy("agent machine add", "if this lasts, fix the cause or, to give the standby another host,"),
     );
   if (record.shortUntil && wallMs < record.shortUntil)
     add(
@@ -92,10 +92,21 @@ export function standbyProblems(project: string, cluster: Cluster): StandbyProbl
     const reading = `agent volume export ${volumeId(kept.volume)} DIRECTORY --copy ${kept.copy.id}`;
     add("standby-failover", `${project} ${lossText(failover)}`, {
       id: problemId,
-      ...acknowledgement(problemId, failover.time, `if you need them, get them with ${reading}; then`),
+      ...acknowledgement(
+        problemId,
+        failover.time,
+        `if you need them, get them with ${reading}, and likewise for the other kept copies in agent volume list; then`,
+      ),
     });
   }
   return problems;
+}
+
+/** For the status of a project or a volume. It knows no acknowledgements, so it only states what has happened. */
+export function standbyProblemTexts(project: string, cluster: Cluster): string[] {
+  return standbyProblems(project, cluster).map(({ message, advice, occurredAt }) =>
+    occurredAt === undefined ? `${message}; ${advice}` : message,
+  );
 }
 
 /** A standby recovers by itself once its host works again. */

@@ -2,7 +2,7 @@
 
 import { isGone } from "../../../units/core/host-state.ts";
 import { type Cluster, hasPrimaryElsewhere, hostName, remedyFor } from "../../services/core/observe.ts";
-import { standbyProblems } from "../../services/core/standby-problems.ts";
+import { standbyProblemTexts } from "../../services/core/standby-problems.ts";
 import { projectOf } from "../../spec/names.ts";
 import {
   isHostPath,
@@ -44,9 +44,7 @@ export function viewOf(volume: Volume, bytes: number | null, cluster: Cluster): 
               ? `its host ${host} was removed; turn it off and ${waysOut(volume, hasPrimaryElsewhere(volume, cluster.catalog))}`
               : `its host ${host} is ${condition}; ${remedyFor(volume, cluster)}`,
           ]),
-      ...(volume.subvolume
-        ? standbyProblems(projectOf(owner), cluster).map(({ message, advice }) => `${message}; ${advice}`)
-        : []),
+      ...(volume.subvolume ? standbyProblemTexts(projectOf(owner), cluster) : []),
       ...(backupProblem ? [`its last backup failed: ${backupProblem}`] : []),
     ],
     copies: volume.copies.map(({ id, host, keptAt, cause, sizeBytes }) => ({
