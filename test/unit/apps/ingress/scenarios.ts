@@ -3,7 +3,7 @@ import { spawnSync } from "node:child_process";
 import tap from "tap";
 
 const namespaces = ["--net", "--pid", "--fork", "--mount-proc", "--kill-child"];
-const files = [
+const allFiles = [
   "proxy-scenarios.ts",
   "guard-scenarios.ts",
   "option-scenarios.ts",
@@ -12,7 +12,7 @@ const files = [
 ];
 
 /** `directory` has a `haproxy` to use instead of the machine's. */
-export function runScenarios(missing: string | false, directory = ""): void {
+export function runScenarios(missing: string | false, directory = "", files = allFiles): void {
   const reason =
     missing ||
     (spawnSync("unshare", [...namespaces, "true"]).status !== 0 && "cannot create namespaces; run as root");
