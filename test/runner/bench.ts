@@ -33,6 +33,11 @@ npm run bench -- projects
     Benchmark isolated networks against open ones, and 10 against 5,000 services. Requires root.
 npm run bench -- previews [--count 200] [--concurrency 4] [--servers 1] [--rest 660]
     Deploy and remove preview projects as a deployer, and print the keys, units, files, images and memory that remain. Requires root.
+npm run bench -- daily [--projects 3,50] [--only idle,status,release,backup,drill,restore] [--executable FILE] [--runs 3]
+    Measure an idle cluster of three servers and its everyday commands. Requires root, btrfs, haproxy, restic, and 40 GB for 50 projects.
+    --seconds N  Time for which the idle cluster is measured (default: 30)
+    --files N    Number of files in the volume that is backed up and restored (default: 1000)
+    --verbose    Print each command with its output and the leader's log
 npm run bench -- logs
     Search a million lines with agent logs and with journalctl. Requires root.
 npm run bench -- ingress
@@ -65,13 +70,13 @@ const [name = "", variant] = process.argv.slice(2);
 const inProcess = ["scale", "dns", "usage"];
 const ownFile = [
   ...inProcess,
-  ..."dashboard exec ssh secured hosts balancer projects previews logs ingress volumes standby planned images availability".split(
+  ..."dashboard exec ssh secured hosts balancer projects previews daily logs ingress volumes standby planned images availability".split(
     " ",
   ),
 ];
 
 await runTask(usage, async () => {
-  if (!inProcess.includes(name)) await bringUpToDate();
+  if (!inProcess.includes(name) && !process.argv.includes("--executable")) await bringUpToDate();
   if (name === "scale" && variant === "services") await import("../bench/scale-services.ts");
   else if (["etcd", "rivals", "network"].includes(name)) await import(`../bench/${name}/main.ts`);
   else await import(`../bench/${ownFile.includes(name) ? name : "main"}.ts`);
