@@ -155,6 +155,7 @@ class DailyCluster {
     this.#hasRepository = true;
     this.#first.write("/srv/password", "secret");
     await this.#first.must(`mkdir ${sharedPath}/backups`);
+    await this.#agent("recovery-key");
     await this.#agent(`backup setup ${sharedPath}/backups --password-file password --schedule yearly`);
     await this.#agent("backup run -p p1");
   }
@@ -167,7 +168,7 @@ class DailyCluster {
   async #agent(words: string): Promise<string> {
     const start = new Date();
     const output = (await this.#first.must(`cd /srv; agent ${words}`)).trim();
-    if (flags.verbose && !words.startsWith("token")) {
+    if (flags.verbose && !/^(token|recovery-key)/.test(words)) {
       const log = await (await this.#leader()).must(
         `journalctl --unit=argosy --quiet --output=short-precise --since=@${start.getTime() / 1000}`,
       );
