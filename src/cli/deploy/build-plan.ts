@@ -3,15 +3,23 @@ import type { Build } from "../../apps/formats/draft.ts";
 import type { ServiceFiles } from "../../apps/formats/read.ts";
 import { familiarName } from "../../apps/spec/image.ts";
 import { failure } from "../errors.ts";
+import { imageReferences } from "../image/dockerfile.ts";
 import { allows, platformsFor } from "../image/platform.ts";
 
 export interface BuildStep {
-  /** The image, or a service that is built only as a context. */
+  /** The first of its images, or a service that is built only as a context. */
   readonly name: string;
   readonly build: Build;
   readonly platform: string | undefined;
   /** The earlier step for each service: context. */
   readonly bases: ReadonlyMap<string, BuildStep>;
+}
+
+interface Circumstances {
+  /** The architectures of the hosts, and of this computer. */
+  readonly cluster: readonly string[];
+  readonly own: string;
+  readonly dockerfiles: ReadonlyMap<Build, string>;
 }
 
 export interface BuildPlan {
@@ -20,20 +28,45 @@ export interface BuildPlan {
   readonly images: readonly { image: string; steps: readonly BuildStep[]; needed: readonly string[] }[];
 }
 
-/** `builds` is by image. Throws CliError. */
+/**
+ * Equal for two builds exactly if they have the same inputs. Caches and tags do not change the image, a problem names its own line, and the
+ * order of a mapping's keys means nothing.
+ */
+export function recipeOf({ cacheFrom: _from, cacheTo: _to, tags: _tags, problem, ...recipe }: Build): string {
+  return JSON.stringify([recipe, problem === undefined], (_key, value: unknown) =>
+    typeof value === "object" && value !== null && !Array.isArray(value)
+      ? Object.fromEntries(Object.entries(value).sort(([a], [b]) => (a < b ? -1 : 1)))
+      : value,
+  );
+}
+
+/** Equal for builds that one run of the engine can serve. That run reads and writes only one set of caches. */
+export function runKeyOf(build: Build): string {
+  return JSON.stringify([recipeOf(build), build.cacheFrom, build.cacheTo]);
+}
+
+/** `builds` is by image. Equal builds for one platform share a step. Throws CliError. */
 export function planBuilds(
   { specs, sources }: Pick<ServiceFiles, "specs" | "sources">,
   builds: ReadonlyMap<string, Build>,
-  { cluster, own }: { cluster: readonly string[]; own: string },
+  { cluster, own, dockerfiles }: Circumstances,
 ): BuildPlan {
   const steps: BuildStep[] = [];
+  /** The local names that each step gives to its result. */
+  const names = new Map<BuildStep, string[]>();
+  const isOutdatedFor = (step: BuildStep, build: Build): boolean => {
+    const namedSince = steps.slice(steps.indexOf(step)).flatMap((each) => names.get(each) ?? []);
+    return readsAnyOf(namedSince, build, dockerfiles.get(build) ?? "");
+  };
   const stepFor = (
     name: string,
     build: Build,
     platform: string | undefined,
     chain: readonly string[],
   ): BuildStep => {
-    const planned = steps.find((step) => step.build === build && step.platform === platform);
+    const key = runKeyOf(build);
+    const equal = steps.filter((step) => step.platform === platform && runKeyOf(step.build) === key);
+    const planned = equal.find((step) => step.build === build || !isOutdatedFor(step, build));
     if (planned) return planned;
     if (build.problem) throw failure(build.problem);
     const bases = new Map<string, BuildStep>();
@@ -61,13 +94,22 @@ export function planBuilds(
       .filter(({ container }) => container?.image === image)
       .map(({ constraints = [] }) => constraints);
     const platforms = platformsFor({ image: name, listed: build.platforms, services }, cluster, own);
+    const ownSteps = platforms.map((platform) => stepFor(name, build, platform, []));
+    for (const step of ownSteps) names.set(step, [...(names.get(step) ?? []), image, ...(build.tags ?? [])]);
     return {
       image,
-      steps: platforms.map((platform) => stepFor(name, build, platform, [])),
+      steps: ownSteps,
       needed: cluster.filter((each) => services.some((constraints) => allows(constraints, each))),
     };
   });
   return { steps, images };
+}
+
+/** A base image that the deploy builds is an input too. Registries and tags are ignored, because a needless build does no harm. */
+function readsAnyOf(images: readonly string[], build: Build, dockerfile: string): boolean {
+  const shortName = (image: string): string => image.replace(/^.*\//, "").replace(/[:@].*/, "");
+  const read = [...imageReferences(dockerfile, build.args).values(), ...Object.values(build.contexts ?? {})];
+  return read.some((each) => images.some((image) => shortName(image) === shortName(each)));
 }
 
 /** The images of the services. Older files use depends_on to build a base image first. */

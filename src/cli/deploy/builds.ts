@@ -2,6 +2,7 @@
 import { statSync } from "node:fs";
 import type { Build } from "../../apps/formats/draft.ts";
 import type { ServiceFiles } from "../../apps/formats/read.ts";
+import { familiarName } from "../../apps/spec/image.ts";
 import { escaping } from "../../base/printable.ts";
 import type { ApiClient } from "../client.ts";
 import { failure } from "../errors.ts";
@@ -12,7 +13,7 @@ import { type Builder, findBuilder, ownArchitecture } from "../image/engine.ts";
 import { architecturesIn } from "../image/platform.ts";
 import { type BuiltImage, Push, pushedText } from "../image/push.ts";
 import { imageScheme } from "../image/short-names.ts";
-import { assertCanPush } from "../image/upload.ts";
+import { assertCanPush, type Sent } from "../image/upload.ts";
 import type { Terminal } from "../terminal.ts";
 import { type BuildStep, planBuilds } from "./build-plan.ts";
 
@@ -29,23 +30,30 @@ export async function buildAndPush(
   client: ApiClient,
   terminal: Terminal,
 ): Promise<Map<string, string>> {
-  const plan = planBuilds(files, builds, { cluster: await assertCanPush(client), own: ownArchitecture });
-  const dockerfiles = await Promise.all(plan.steps.map(({ build }) => dockerfileTextOf(build)));
+  const cluster = await assertCanPush(client);
+  const dockerfiles = new Map<Build, string>();
+  for (const build of [
+    ...builds.values(),
+    ...[...files.sources.values()].flatMap((each) => each.build ?? []),
+  ])
+    if (!dockerfiles.has(build)) dockerfiles.set(build, await dockerfileTextOf(build));
+  const plan = planBuilds(files, builds, { cluster, own: ownArchitecture, dockerfiles });
   const builder = await findBuilder(
     engine,
     (each) =>
       plan.steps.every(({ build }) => !unsupported(each, build) && !drawback(each, build)) &&
-      dockerfiles.every((text) => missingFeatures(each, text).length === 0),
+      plan.steps.every(({ build }) => missingFeatures(each, dockerfiles.get(build)!).length === 0),
   );
   for (const step of plan.steps) checkStep(step, builder, terminal);
   using local = new LocalBuilder(builder, terminal);
   const results = new Map<BuildStep, BuiltImage>();
   for (const step of plan.steps) {
     const { name, build, platform, bases } = step;
-    const target = plan.images.find(({ steps }) => steps.includes(step));
-    const isOneOfSeveral = (target?.steps.length ?? 0) > 1;
+    const targets = plan.images.filter(({ steps }) => steps.includes(step));
+    const isOneOfSeveral = targets.some(({ steps }) => steps.length > 1);
+    const names = targets.map(({ image }) => familiarName(image)).join(", ") || name;
     const suffix = isOneOfSeveral || build.platforms.length > 1 ? ` for ${platform}` : "";
-    terminal.out(escaping`Building ${name} with ${builder.program}${suffix}\n`);
+    terminal.out(escaping`Building ${names} with ${builder.program}${suffix}\n`);
     await terminal.flushed();
     const contexts = { ...build.contexts };
     for (const [context, base] of bases) contexts[context] = imageScheme + results.get(base)!.localName;
@@ -55,17 +63,20 @@ export async function buildAndPush(
         `the build of ${name} for ${platform} produced an image for ${result.architecture}; use a base image that has this platform`,
       );
     results.set(step, result);
-    if (target && (step === target.steps[0] || result.architecture === ownArchitecture))
-      for (const tag of [target.image, ...(build.tags ?? [])]) await local.tag(result, tag);
-    if (!target || isOneOfSeveral) await local.keep(result, `${name} ${platform}`);
+    for (const { image, steps } of targets)
+      if (step === steps[0] || result.architecture === ownArchitecture)
+        for (const tag of [image, ...(builds.get(image)!.tags ?? [])]) await local.tag(result, tag);
+    if (targets.length === 0 || isOneOfSeveral) await local.keep(result, `${name} ${platform}`);
   }
   const uploads = [];
+  // The cluster's repositories share their content, so a second name needs only its tag.
+  const sentBySteps = new Map<string, Sent>();
   for (const { image, steps, needed } of plan.images) {
     const push = new Push(image, client, terminal);
-    const sent = await push.sendBuilt(
-      builder.program,
-      steps.map((step) => results.get(step)!),
-    );
+    const built = steps.map((step) => results.get(step)!);
+    const key = built.map(({ localName }) => localName).join();
+    const sent = sentBySteps.get(key) ?? (await push.sendBuilt(builder.program, built));
+    sentBySteps.set(key, sent);
     uploads.push({ image, push, sent, needed });
   }
   // Nothing slow may come between the tags and the deploy, because another deploy can move them.

@@ -1,5 +1,4 @@
 /** Builds and pushes the images of a deploy, and says which tags it should follow. */
-import type { Build } from "../../apps/formats/draft.ts";
 import type { ServiceFiles } from "../../apps/formats/read.ts";
 import type { DeployRequest } from "../../apps/services/core/views.ts";
 import { familiarName, type PullPolicy } from "../../apps/spec/image.ts";
@@ -7,11 +6,7 @@ import { escaping } from "../../base/printable.ts";
 import { failure } from "../errors.ts";
 import type { CommandContext } from "../operation/follow.ts";
 import { forSteps } from "../output.ts";
-
-/** Caches and tags do not change the image, and a problem names its own line. */
-function recipeOf({ cacheFrom: _from, cacheTo: _to, tags: _tags, problem, ...recipe }: Build): string {
-  return JSON.stringify([recipe, problem === undefined]);
-}
+import { recipeOf, runKeyOf } from "./build-plan.ts";
 
 export async function withImages(
   files: ServiceFiles,
@@ -32,8 +27,11 @@ export async function withImages(
     throw failure(`several services build ${clash.image} in different ways; give each its own image`);
   let digests = new Map<string, string>();
   if (dryRun)
-    for (const image of builds.keys())
-      steps.out(escaping`Would build ${familiarName(image)}, and roll it out if it has changed\n`);
+    for (const equal of Map.groupBy(builds, ([, build]) => runKeyOf(build)).values()) {
+      const names = equal.map(([image]) => familiarName(image)).join(", ");
+      const subject = equal.length > 1 ? `one image for ${names}` : names;
+      steps.out(escaping`Would build ${subject}, and roll it out if it has changed\n`);
+    }
   else if (builds.size > 0) {
     const { buildAndPush } = await import("./builds.ts");
     digests = await buildAndPush({ files, builds, engine: given.maybe("engine") }, client, steps);

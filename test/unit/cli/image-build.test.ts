@@ -184,6 +184,7 @@ test("a service: context is built first, and pushed only if it is deployed", asy
     planBuilds({ specs, sources: new Map([["base", { build: base }]]) }, new Map([["app", web]]), {
       cluster: [],
       own: "amd64",
+      dockerfiles: new Map(),
     });
   t.same(
     plan(plain).steps.map(({ name }) => name),
@@ -192,6 +193,46 @@ test("a service: context is built first, and pushed only if it is deployed", asy
   t.equal(plan(plain).images.length, 1);
   t.throws(() => plan(web), /form a cycle/);
   t.throws(() => plan(undefined), /not an active service with build/);
+});
+
+/** The index of each image's step. */
+function stepsOf(builds, dockerfile = "FROM scratch") {
+  const specs = Object.keys(builds).map((name) => ({ name, container: { image: name }, dependsOn: [] }));
+  const dockerfiles = new Map(Object.values(builds).map((each) => [each, dockerfile]));
+  const plan = planBuilds({ specs, sources: new Map() }, new Map(Object.entries(builds)), {
+    cluster: ["amd64", "arm64"],
+    own: "amd64",
+    dockerfiles,
+  });
+  return plan.images.map(({ steps }) => steps.map((step) => plan.steps.indexOf(step)).join());
+}
+
+test("equal builds share a step, and any other input separates them", async (t) => {
+  const web = { ...plain, args: { A: "1", B: "2" }, secrets: [{ id: "key", value: "one" }] };
+  const worker = { ...web, args: { B: "2", A: "1" }, tags: ["extra"] };
+  t.same(stepsOf({ web, other: plain, worker }), ["0", "1", "0"]);
+  for (const change of [
+    { context: "./other" },
+    { dockerfile: "Other" },
+    { dockerfileText: "FROM other" },
+    { target: "test" },
+    { args: { A: "1", B: "3" } },
+    { labels: { role: "worker" } },
+    { platforms: ["linux/arm64"] },
+    { secrets: [{ id: "key", value: "two" }] },
+    { contexts: { assets: "/assets" } },
+    { ssh: ["default"] },
+    { noCache: true },
+    { cacheTo: ["r.test/c"] },
+  ])
+    t.same(stepsOf({ web, worker: { ...web, ...change } }), ["0", "1"], JSON.stringify(change));
+  const both = { ...plain, platforms: ["linux/amd64", "linux/arm64"] };
+  t.same(stepsOf({ web: both, worker: { ...both } }), ["0,1", "0,1"]);
+});
+
+test("an equal build runs again if the deploy has built its base image in between", async (t) => {
+  const builds = { web: plain, base: { ...plain, target: "base" }, worker: { ...plain }, job: { ...plain } };
+  t.same(stepsOf(builds, "FROM localhost/base:latest"), ["0", "1", "2", "2"]);
 });
 
 const noPodman = !existsSync("/usr/bin/podman") && "needs /usr/bin/podman";
