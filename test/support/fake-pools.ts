@@ -135,6 +135,10 @@ export class FakePools {
       return found;
     },
     "pool-clone": (machine, { from, to }) => this.#stage(machine, from, to),
+    "pool-branch": (machine, { generation, sources, dryRun }) => {
+      if (!dryRun) for (const from of sources) this.#stage(machine, from, { ...from, generation });
+      return true;
+    },
     "pool-grants": (machine, { project }) =>
       this.#ports.grantReport?.(machine, project) ?? {
         promisedMs: 0,

@@ -13,7 +13,7 @@ import type { ServiceState } from "../../services/core/records.ts";
 import { conflict } from "../../spec/errors.ts";
 import { resolveName } from "../../spec/names.ts";
 import { isHostPath, type KeptCopy, type Volume, volumeId } from "../../spec/volumes.ts";
-import type { Choice } from "../../volumes/core/commands.ts";
+import { areInOneSubvolume, type Choice } from "../../volumes/core/commands.ts";
 import {
   assertNotTied,
   assertReachable,
@@ -209,7 +209,10 @@ export function chooseMember(
   for (const { machine, host } of copies ? replaced.map((each) => copyAt(each, at)!) : [])
     assertReachable(machine, host, cluster);
   const to = placeFor(group, undefined, cluster);
-  if (to === volume.machine || replaced.length === 0) return { volumes: replaced, to };
+  if (to === volume.machine || replaced.length === 0) {
+    const kept = copies ? replaced.map((each) => copyAt(each, at)) : [];
+    return { volumes: replaced, to, isFromPool: areInOneSubvolume(kept, to) };
+  }
   assertNotTied(volume, tiedByReaders(volume, catalog), cluster, false);
   return { volumes: group, to };
 }

@@ -15,7 +15,7 @@ import {
 } from "../../volumes/core/groups.ts";
 import { pooledVolumes } from "../../volumes/standby/core/project.ts";
 import type { RestorePlan } from "./restore.ts";
-import type { RestoreRequest } from "./views.ts";
+import type { BackupView, RestoreRequest } from "./views.ts";
 
 /** The volume whose snapshots the request may use. Throws ServiceError. */
 export function snapshotSourceOf(
@@ -42,6 +42,15 @@ export function snapshotSourceOf(
     );
   }
   return to === undefined || machineNamed(to, cluster) === volume.machine ? volume : undefined;
+}
+
+/** Whether every volume returns to its own state in one snapshot. */
+export function isOwnSnapshot(backups: readonly BackupView[]): boolean {
+  const snapshot = backups[0]?.snapshot;
+  return (
+    snapshot !== undefined &&
+    backups.every((each) => each.snapshotOf === each.volume && each.snapshot === snapshot)
+  );
 }
 
 /** The replica's other volumes get the source's volumes of the same names. Throws ServiceError. */

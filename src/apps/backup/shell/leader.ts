@@ -20,6 +20,7 @@ import type { BackupIntent } from "../core/operations.ts";
 import { backupKeys, type State, stateIn } from "../core/records.ts";
 import { damageIn } from "../core/repository.ts";
 import { nameInBackup } from "../core/restore.ts";
+import { isOwnSnapshot } from "../core/snapshot-restore.ts";
 import type { Waiting } from "../core/time-slices.ts";
 import type { BackupView } from "../core/views.ts";
 import { type Job, Jobs, jobLimits } from "./jobs.ts";
@@ -28,7 +29,7 @@ import { openRepository, type Repository, type RepositoryModules, requireSetting
 export interface BackupModules extends RepositoryModules {
   /** The images of restic that hosts may fetch although the settings do not name them yet. */
   readonly imagesInSetup?: Set<string>;
-  readonly standbys?: Pick<Standbys, "snapshotsOf" | "restore"> | undefined;
+  readonly standbys?: Pick<Standbys, "snapshotsOf" | "restore" | "restoreAll"> | undefined;
   /** The store's cluster ID. */
   readonly storeId: string;
   readonly admin: Pick<AdminClient, "snapshot">;
@@ -186,6 +187,8 @@ export class BackupLeader {
   }
 
   async #fillFromSnapshots(task: RunningTask, backups: readonly BackupView[]): Promise<Volume[]> {
+    if (isOwnSnapshot(backups) && (await this.modules.standbys!.restoreAll(backups[0]!.snapshot, task)))
+      return [...task.volumes];
     for (const volume of task.volumes) {
       const { snapshot, snapshotOf } = backups.find((backup) => backup.volume === volumeId(volume))!;
       const source = findVolume(snapshotOf!, this.volumes.cluster.catalog);

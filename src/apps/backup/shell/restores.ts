@@ -30,7 +30,7 @@ import {
   planRestoreFrom,
   type RestorePlan,
 } from "../core/restore.ts";
-import { planSnapshotRestore, snapshotSourceOf } from "../core/snapshot-restore.ts";
+import { isOwnSnapshot, planSnapshotRestore, snapshotSourceOf } from "../core/snapshot-restore.ts";
 import { type Backup, backupsOf, chooseBackups } from "../core/snapshots.ts";
 import { policyOf } from "../core/status.ts";
 import { problemLengthMax } from "./jobs.ts";
@@ -225,7 +225,11 @@ export class VolumeRestore {
       const backups = [...this.#result.backups, ...plan.backups.map(backupView)];
       operation.save(write, { parts: [...this.#result.parts, part], backups }, ...planLines(plan, task.host));
     };
-    return this.#startTask(({ cluster }) => (plan = decide(cluster)), { save });
+    const choose: TaskRequest["choose"] = ({ cluster }) => {
+      plan = decide(cluster);
+      return { ...plan, isFromPool: isOwnSnapshot(plan.backups) };
+    };
+    return this.#startTask(choose, { save });
   }
 
   #startTask(choose: TaskRequest["choose"], record: TaskRecorder): Promise<unknown> {
@@ -244,7 +248,8 @@ export class VolumeRestore {
     if (part.problem !== undefined) return;
     const startAgain = async (record: TaskRecorder): Promise<void> => {
       await this.#leader.awaitHosts(this.#operation);
-      await this.#startTask(({ cluster }) => chooseAgain(part, cluster), record);
+      const isFromPool = isOwnSnapshot(this.#result.backups);
+      await this.#startTask(({ cluster }) => ({ ...chooseAgain(part, cluster), isFromPool }), record);
     };
     const problem = await this.#problemOf(finishTask(step, volumes, startAgain));
     if (problem === null)

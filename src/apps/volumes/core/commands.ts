@@ -35,6 +35,17 @@ export interface Choice {
   readonly to: string;
   /** See Task.inTurn. */
   readonly inTurn?: boolean;
+  /** The new data of all the volumes lies in one subvolume or snapshot of the pool on `to`. */
+  readonly isFromPool?: boolean;
+}
+
+/** Whether the kept copies are what `Choice.isFromPool` requires. */
+export function areInOneSubvolume(copies: readonly (KeptCopy | undefined)[], machine: string): boolean {
+  const subvolume = copies[0]?.subvolume;
+  return (
+    subvolume !== undefined &&
+    copies.every((copy) => copy?.subvolume === subvolume && copy.machine === machine)
+  );
 }
 
 export function chooseMove(id: string, request: MoveRequest, { cluster, records }: Change): Choice {
@@ -141,8 +152,11 @@ export function chooseRevert(
   assertReachable(copy.machine, copy.host, cluster);
   const group = groupOf(volume, cluster.catalog);
   const to = placeFor(group, host ?? (isLive(volume.machine, cluster) ? undefined : copy.machine), cluster);
-  if (to === volume.machine)
-    return { volumes: writtenWith(volume, cluster.catalog).filter((each) => copyLike(copy, each)), to, copy };
+  if (to === volume.machine) {
+    const volumes = writtenWith(volume, cluster.catalog).filter((each) => copyLike(copy, each));
+    const copies = volumes.map((each) => copyLike(copy, each));
+    return { volumes, to, copy, isFromPool: areInOneSubvolume(copies, to) };
+  }
   assertNotTied(
     volume,
     tiedByReaders(volume, cluster.catalog).filter((each) => !isHostPath(each)),

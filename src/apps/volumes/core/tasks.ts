@@ -33,7 +33,7 @@ import {
   type VolumeName,
   volumeId,
 } from "../../spec/volumes.ts";
-import { recordRoles, subvolumeAfter } from "../standby/core/roles.ts";
+import { mayReplaceSubvolume, recordRoles, subvolumeAfter } from "../standby/core/roles.ts";
 import { mounts, usersOfAll } from "./groups.ts";
 
 export const volumeLimits = {
@@ -90,13 +90,20 @@ export function assertNotPaused(volumes: readonly Volume[], { catalog }: Cluster
     );
 }
 
+/** See Choice. */
+interface BeginOptions {
+  readonly inTurn?: boolean | undefined;
+  readonly isFromPool?: boolean | undefined;
+  readonly phase?: TaskPhase;
+}
+
 /** Returns the volumes with their new task. */
 export function begin(
   { cluster, records, write }: Change,
   volumes: readonly Volume[],
   kind: TaskKind,
   to: string,
-  { inTurn = false, phase = "copying" }: { inTurn?: boolean | undefined; phase?: TaskPhase } = {},
+  { inTurn = false, isFromPool = false, phase = "copying" }: BeginOptions = {},
 ): Volume[] {
   assertNoTask(volumes, kind);
   const { wallMs } = cluster;
@@ -111,8 +118,11 @@ export function begin(
     ...(inTurn && { inTurn }),
   };
   write.event(volumes[0]!.owner, `${kind} of ${idsOf(volumes)} started`);
+  const isNewSubvolume = isFromPool && mayReplaceSubvolume(volumes, task, cluster.catalog);
   return volumes.map((volume) => {
-    const subvolume = replacesData(kind) && subvolumeAfter(volume, task, records, cluster.catalog);
+    const subvolume = isNewSubvolume
+      ? id
+      : replacesData(kind) && subvolumeAfter(volume, task, records, cluster.catalog);
     return records.put({ ...volume, task: { ...task, ...(subvolume && { subvolume }) } });
   });
 }

@@ -110,6 +110,7 @@ export class HostVolumes {
     "pool-promote": (request) => this.#snapshots.promote(request),
     "pool-clone": (request, call) =>
       this.#write(request.to, call, (own) => this.#snapshots.clone(request, own)),
+    "pool-branch": (request) => this.#snapshots.branch(request),
     "pool-measure": (request, call) => this.#snapshots.measure(request, call),
     "pool-drill": (request) => this.#snapshots.drill(request),
     "pool-grants": async ({ project, revision }, { signal }, { reached, grantReport }) => {

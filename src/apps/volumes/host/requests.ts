@@ -162,6 +162,16 @@ const operations = {
     listOf(fields(named), poolLimits.directories),
   ],
   "pool-clone": [fields({ from: fields(readable), to: fields(directory) }), nothing],
+  /** Stages all sources as one snapshot of the subvolume that holds them. False, and nothing is staged, if that would not have all their files. */
+  "pool-branch": [
+    fields({
+      ...pool,
+      generation: count,
+      sources: listOf(fields(readable), poolLimits.directories),
+      dryRun: flag,
+    }),
+    flag,
+  ],
   "pool-measure": [fields({ ...pool, ...readable }), fields({ sizeBytes: count, ownBytes: count })],
   /** Deletes the copy for a drill, and makes a new one if it `isWanted`. */
   "pool-drill": [fields({ ...pool, isWanted: flag }), isManifest],

@@ -249,7 +249,7 @@ export class VolumeLeader {
     const own: OwnTask = { volumes: [], bytes: 0, ended: new AbortController() };
     let interrupted: Volume[] = [];
     const decide = (change: Change): TaskStart => {
-      const { volumes: chosen, to, inTurn } = choose(change);
+      const { volumes: chosen, to, inTurn, isFromPool } = choose(change);
       interrupted = this.#orphansOf(request.record?.replaces);
       fail(change, interrupted, leaderChangedProblem);
       const volumes = chosen.map((volume) => change.records.current(volume) ?? volume);
@@ -258,7 +258,7 @@ export class VolumeLeader {
       if (kind !== "remove" && kind !== "failover") assertNotPaused(volumes, change.cluster);
       if (replacesData(kind)) assertReachable(to, hostName(to, change.cluster), change.cluster);
       if (dryRun) change.records.changed.clear();
-      own.volumes = dryRun ? volumes : begin(change, volumes, kind, to, { inTurn, phase });
+      own.volumes = dryRun ? volumes : begin(change, volumes, kind, to, { inTurn, isFromPool, phase });
       const start = startOf(request, own.volumes, to, change.cluster);
       if (!dryRun) request.record?.save(change, start);
       return start;

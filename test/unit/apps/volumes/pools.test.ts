@@ -150,6 +150,66 @@ test("pools", { skip: lacksHosts || poolSkipReason() }, async (t) => {
       t.equal(readFileSync(`${base}/${path}/small`, "utf8"), "one\n");
   });
 
+  await t.test("a restore of the whole pool copies no file, and is sent incrementally", async (t) => {
+    const branch = (generation, source, dryRun = false) =>
+      pool("b", "branch", { generation, sources: [{ ...name, ...source }], dryRun });
+    const kept = [{ machine: "a", generation: 0 }];
+    const commit = async (generation, previous) => {
+      kept.push({ machine: "b", generation: previous });
+      record("b", generation, generation, kept);
+      await leader.hosts.settle("b", name, 1, signal);
+    };
+    const sendToA = async (generation, parent) => {
+      const request = {
+        project,
+        from: "b",
+        to: "a",
+        snapshot: await snapshot("b", generation, generation),
+        parent,
+      };
+      let bytes = 0;
+      const progress = (more) => {
+        bytes += more;
+      };
+      await leader.hosts.sendSnapshot(request, { signal, progress });
+      const copy = `${base}/a/.standby/shop/snapshots/${request.snapshot}/${generation}/db.shop/data`;
+      t.equal(describeTree(copy), describeTree(onB), "the standby's copy is equal");
+      return { name: request.snapshot, bytes };
+    };
+    const [earlier, { ino }] = [describeTree(onB), statSync(`${onB}/large`)];
+    const old = await snapshot("b", 7, 7);
+    sh(
+      onB,
+      "mkdir new; mv link new; echo three >small; echo added >new/file; truncate -s 5M large; chmod 600 large",
+    );
+    const later = describeTree(onB);
+    const parent = await sendToA(7, newestOf(await pool("a", "inspect"))!.name);
+
+    await t.rejects(branch(20, { name: "absent", generation: 0, snapshot: old }, true), /does not have/);
+    t.equal(await branch(20, { generation: 0, snapshot: old }), true);
+    t.equal(describeTree(onB), later, "nothing changes before the commit");
+    await leader.hosts.delete({ ...name, machine: "b", generation: 20 }, "staged", signal);
+    t.notOk(existsSync(`${base}/b/.standby/shop/data-20`), "a failed restore leaves nothing");
+
+    await branch(21, { generation: 0, snapshot: old });
+    await commit(21, 7);
+    t.equal(describeTree(onB), earlier);
+    t.equal(statSync(`${onB}/large`).ino, ino);
+    t.equal(describeTree(`${base}/b/db.shop/.data.kept-7`), later);
+    const restored = await sendToA(21, parent.name);
+    t.ok(restored.bytes < 2 ** 16, `${restored.bytes} bytes`);
+
+    sh(onB, "echo other >branch");
+    const diverged = await sendToA(21, restored.name);
+    t.equal(await branch(22, { generation: 7 }), true);
+    await commit(22, 21);
+    t.equal(describeTree(onB), later, "the kept copy undoes it");
+    await sendToA(22, diverged.name);
+
+    sh(base, "btrfs -q subvolume create b/db.shop/.data.kept-7/nested");
+    t.equal(await branch(23, { generation: 7 }), false, "a snapshot would lack a nested subvolume");
+  });
+
   await t.test("a snapshot cannot lead out of the pool", async (t) => {
     const script = `cd a/.standby/shop; btrfs -q subvolume create forged; mkdir forged/7; ln -s ${base}/leader forged/7/db.shop
       mkdir ${base}/leader/data; cp data-5/manifest.json forged; sed -i s/:0/:7/ forged/manifest.json

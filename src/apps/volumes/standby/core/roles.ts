@@ -1,11 +1,12 @@
 /** The changes to a project's standby record that are part of a task's transactions. */
 
+import { formats } from "../../../../base/format.ts";
 import type { Catalog } from "../../../services/core/catalog.ts";
 import { belongsInPool } from "../../../services/core/standby.ts";
 import type { VolumeRecords } from "../../../services/core/volume-records.ts";
 import { conflict } from "../../../spec/errors.ts";
 import { projectOf } from "../../../spec/names.ts";
-import type { StandbyRecord, Volume } from "../../../spec/volumes.ts";
+import { type StandbyRecord, type Volume, volumeId } from "../../../spec/volumes.ts";
 import { pooledVolumes } from "./project.ts";
 
 /** Where the task `id` puts the volume on the machine `to`: the subvolume, or undefined for an ordinary directory. */
@@ -20,6 +21,26 @@ export function subvolumeAfter(
   if (!record) return undefined;
   if (volume.subvolume && to !== volume.machine) return id;
   return to === record.primary && belongsInPool(volume, catalog) ? record.subvolume : undefined;
+}
+
+/**
+ * Whether the task `id` may replace the pool's subvolume with a new one on the same host. A project's volumes stay in one subvolume, so
+ * the task must have all of them. Hosts of an earlier format cannot stage such a subvolume.
+ */
+export function mayReplaceSubvolume(
+  volumes: readonly Volume[],
+  { id, to }: { readonly id: number; readonly to: string },
+  catalog: Catalog,
+): boolean {
+  const project = projectOf(volumes[0]!.owner);
+  const record = catalog.standby(project);
+  if (record?.primary !== to || id <= record.subvolume || catalog.registry.format < formats.outages)
+    return false;
+  const pooled = new Set(pooledVolumes(project, catalog).map(volumeId));
+  return (
+    pooled.size === volumes.length &&
+    volumes.every((volume) => pooled.has(volumeId(volume)) && belongsInPool(volume, catalog))
+  );
 }
 
 /** Makes the target of a task the primary if the pool's volumes go there. `volumes` are all that the task commits. */

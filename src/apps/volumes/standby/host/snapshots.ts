@@ -2,7 +2,7 @@
 
 import { existsSync } from "node:fs";
 import { mkdir, mkdtemp, readdir, readFile, rename } from "node:fs/promises";
-import { dirname } from "node:path";
+import { basename, dirname } from "node:path";
 import { messageOf } from "../../../../base/errors.ts";
 import { assertSpace, DiskReserveError, spaceOf } from "../../../../host/disk-reserve.ts";
 import { drillPath, pathIn, pooledPath, subvolumePath } from "../../../replicas/core/pool-layout.ts";
@@ -132,12 +132,10 @@ export class Snapshots {
     generation,
     volumes,
   }: RequestOf<"pool-promote">): Promise<VolumeName[]> {
-    const { directories } = this.#modules;
     const pools = this.#pools;
     await this.target.stop(project);
     const source = `${await pools.open(project)}/snapshots/${snapshot}`;
     await this.target.catchUp(project);
-    const live = subvolumePath(pools.root, project, generation);
     const found = await pools.exclusively(project, async () => {
       if (!(await this.#list.names(project)).includes(snapshot))
         throw conflict(`the snapshot ${snapshot} is missing; try again`);
@@ -147,31 +145,68 @@ export class Snapshots {
       );
       if (wanted.length === 0) return [];
       for (const each of wanted) await directoryInSnapshot(source, each);
-      if (existsSync(live)) throw conflict(`${live} exists already; try again`);
-      await pools.run("btrfs", "subvolume", "snapshot", source, live);
-      // Another host wrote all of this, so only the checked directories are used again.
-      const entries = await readdir(live);
-      const trash = await mkdtemp(`${live}/${trashName}`);
-      for (const name of entries) await rename(`${live}/${name}`, `${trash}/${name}`);
-      for (const each of wanted) {
-        const target = pooledPath(pools.root, each, generation, generation);
-        await mkdir(dirname(target), { recursive: true, mode: 0o700 });
-        await rename(pathIn(trash, each, each.generation), target);
-      }
+      await this.#createSubvolume(project, generation, source, wanted);
       return wanted.map(({ owner, name }) => ({ owner, name }));
     });
-    for (const volume of found)
-      await directories.exclusively(volume, () =>
-        directories.link(
-          directories.sidePath(volume, { kind: "staged", generation }),
-          pooledPath(pools.root, volume, generation, generation),
-        ),
-      );
-    if (found.length > 0) this.#emptyTrash(live);
+    await this.#stageSubvolume(project, generation, found);
     return found;
   }
 
-  /** Stages a kept copy, or a directory of a snapshot, in the same pool. It shares its blocks, so it takes no space. */
+  /** As `promote`, for kept copies or the directories of a snapshot in the primary's own pool. */
+  async branch({ project, generation, sources, dryRun }: RequestOf<"pool-branch">): Promise<boolean> {
+    const found: PooledDirectory[] = [];
+    const bases = new Set<string>();
+    for (const source of sources) {
+      const path = await this.#modules.directories.resolve(await sourcePath(source, this.#modules));
+      if (!path.startsWith(`${this.#pools.pathOf(project)}/`)) return false;
+      const parent = dirname(dirname(path));
+      bases.add(dirname(parent));
+      found.push({ owner: source.owner, name: source.name, generation: Number(basename(parent)) });
+    }
+    const [base] = bases;
+    if (base === undefined || bases.size > 1 || (await this.#pools.hasNestedSubvolume(base))) return false;
+    if (dryRun) return true;
+    await this.#pools.exclusively(project, () => this.#createSubvolume(project, generation, base, found));
+    await this.#stageSubvolume(project, generation, found);
+    return true;
+  }
+
+  /** Makes a writable snapshot of `source`, in which only `wanted` are directories of volumes. Call it inside `Pools.exclusively`. */
+  async #createSubvolume(
+    project: string,
+    generation: number,
+    source: string,
+    wanted: readonly PooledDirectory[],
+  ): Promise<void> {
+    const pools = this.#pools;
+    const live = subvolumePath(pools.root, project, generation);
+    if (existsSync(live)) throw conflict(`${live} exists already; try again`);
+    await pools.run("btrfs", "subvolume", "snapshot", source, live);
+    // Another host may have written all of this, so only the checked directories are used again.
+    const entries = await readdir(live);
+    const trash = await mkdtemp(`${live}/${trashName}`);
+    for (const name of entries) await rename(`${live}/${name}`, `${trash}/${name}`);
+    for (const each of wanted) {
+      const target = pooledPath(pools.root, each, generation, generation);
+      await mkdir(dirname(target), { recursive: true, mode: 0o700 });
+      await rename(pathIn(trash, each, each.generation), target);
+    }
+  }
+
+  async #stageSubvolume(project: string, generation: number, volumes: readonly VolumeName[]): Promise<void> {
+    const { directories } = this.#modules;
+    const { root } = this.#pools;
+    for (const volume of volumes)
+      await directories.exclusively(volume, () =>
+        directories.link(
+          directories.sidePath(volume, { kind: "staged", generation }),
+          pooledPath(root, volume, generation, generation),
+        ),
+      );
+    if (volumes.length > 0) this.#emptyTrash(subvolumePath(root, project, generation));
+  }
+
+  /** Stages a kept copy, or a directory of a snapshot, in the same pool. It shares the blocks of all but the smallest files. */
   async clone({ from, to }: RequestOf<"pool-clone">, { signal }: Call): Promise<undefined> {
     const { directories } = this.#modules;
     const source = await directories.resolve(await sourcePath(from, this.#modules));

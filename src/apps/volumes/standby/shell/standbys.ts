@@ -19,6 +19,7 @@ import { isRunning, type Volume, volumeId, volumesDirectory } from "../../../spe
 import { assertReachable, groupOf, isLive, targetFor } from "../../core/groups.ts";
 import { directoryAt } from "../../core/tasks.ts";
 import type { StandbyView } from "../../core/views.ts";
+import { fillBySnapshot } from "../../shell/kept-copies.ts";
 import type { RunningTask, VolumeLeader } from "../../shell/leader.ts";
 import { chooseSnapshot, noSnapshotError, snapshotsOfVolume } from "../core/history.ts";
 import { newestOf, outdatedIn } from "../core/pool.ts";
@@ -152,6 +153,13 @@ export class Standbys {
     return (
       this.of(first).changes.failure?.problem ?? `${projectOf(first.owner)} is still moving to its standby`
     );
+  }
+
+  /** Stages all volumes of the task as they were in a snapshot of their own pool. False if each needs `restore`. */
+  restoreAll(snapshot: string, task: RunningTask): Promise<boolean> {
+    const sources = task.volumes.map(({ owner, name }) => ({ owner, name, generation: 0, snapshot }));
+    const { rounds } = this.of(task.volumes[0]!);
+    return rounds.pinning([snapshot], () => fillBySnapshot(this.#leader, task, sources));
   }
 
   /** Fills the staged directory of `volume` with what `source` had in a snapshot. */
