@@ -404,6 +404,35 @@ test("a snapshot is restored here and into another project", async (t) => {
   t.notOk(project.rowsOf("web.shop/web").some(({ isGivenUp }) => isGivenUp));
 });
 
+test("only a restore of the whole pool replaces its subvolume, and the standby follows", async (t) => {
+  for (const services of [["db"], ["db", "web"]]) {
+    const project = await started(t, { line, services });
+    const { world, primary, standby } = project;
+    await project.pass(60_000);
+    const at = Math.floor(world.clock.wallMs());
+    await project.pass(10_000);
+    const volume = () => project.catalog.volumes("db.shop").volumes[0];
+    for (const restore of [
+      () => world.backups.restore("db.shop/db", { at }),
+      () => world.volumes.revert("db.shop/db", volume().copies[0].id, {}),
+    ]) {
+      const before = project.record;
+      project.rewinds.set("db.shop/db", 0);
+      const { operation } = await project.command("restore", restore);
+      await project.pass(15_000);
+      t.match(world.controller.operations.find(operation), { state: "succeeded" });
+      t.equal(project.record.subvolume, services.length === 1 ? volume().generation : before.subvolume);
+      t.equal(volume().copies.at(-1).subvolume, before.subvolume);
+      t.same([project.primary, project.standby, project.record.state], [primary, standby, "current"]);
+    }
+    project.rewinds.clear();
+    await fault(project, "power loss", primary);
+    await project.pass(40_000);
+    t.same(project.writingHosts, [standby.name]);
+    project.assertAllKept();
+  }
+});
+
 test("what would stop", async (t) => {
   const more = "  front: { image: box:1, scale: 2 }\n";
   const project = await started(t, { line: "", more });
