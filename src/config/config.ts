@@ -56,6 +56,8 @@ export interface ServerConfig {
   /** A snapshot is recorded, and the log cut, after this many entries or bytes, whichever comes first. */
   readonly snapshotCount: number;
   readonly snapshotBytes: number;
+  /** Entries that stay in the log behind a snapshot. A follower that lacks older ones is sent a snapshot. */
+  readonly catchUpEntries: number;
   /** Watchers that asked for it, and heard nothing since, are told this often how far they are (etcd.md 5.12). */
   readonly watchProgressMs: number;
   readonly auth: AuthOptions;
@@ -311,6 +313,7 @@ function parseServer(flags: RunFlags, name: string, dataDir: string, rules: Name
     idleHeartbeatMs: isSlow ? 330 : heartbeatMs,
     electionMs,
     snapshotCount: read(flags, "snapshot-count"),
+    catchUpEntries: read(flags, "snapshot-catchup-entries"),
     snapshotBytes: read(flags, "snapshot-bytes"),
     watchProgressMs: read(flags, "watch-progress-notify-interval"),
     auth: parseAuth(flags),

@@ -107,6 +107,7 @@ const storage = {
   "wal-dir": [string(), "Path to a dedicated directory for the write-ahead log; applies to a new server only", { derivedDefault: "inside --data-dir" }],
   "quota-backend-bytes": [zeroIsDefault(integer(2 * 2 ** 30)), "Database size at which writes are rejected and the NOSPACE alarm is raised; -1 disables the quota"],
   "snapshot-count": [zeroIsDefault(integer(10_000, [0, 100_000_000])), "Number of applied entries that triggers log compaction"],
+  "snapshot-catchup-entries": [zeroIsDefault(integer(5000, [0, 100_000_000])), "Number of entries kept after log compaction for slow followers", { aliases: ["experimental-snapshot-catchup-entries"] }],
   "snapshot-bytes": [integer(64 * 2 ** 20, [64 * 2 ** 10, 2 ** 40]), "Size of applied entries that triggers log compaction, in bytes"],
   "auto-compaction-mode": [oneOf(["periodic", "revision"], "periodic"), "Whether --auto-compaction-retention is a duration (periodic) or a number of revisions"],
   "auto-compaction-retention": [string("0"), "Amount of key history to keep. In periodic mode a bare number means hours. 0 disables automatic compaction"],

@@ -35,8 +35,6 @@ export interface ServerOptions extends ServerConfig {
   readonly etcdVersion?: string;
   /** See LeaderOptions. */
   readonly admitsLearners?: boolean;
-  /** Entries that stay in the log behind a snapshot; 5000 unless given. */
-  readonly catchUpEntries?: number;
 }
 
 export interface ServerModules {

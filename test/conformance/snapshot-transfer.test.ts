@@ -46,7 +46,7 @@ async function same(t: Test, behind: TestAgent, current: TestAgent): Promise<voi
 
 for (const [what, flags, count, bytes, snapshot] of [
   ["few entries, beyond the cut", { "snapshot-count": "100" }, 2000, 10, false],
-  ["more entries than are kept", { "snapshot-count": "100" }, 6000, 10, true],
+  ["more entries than are kept", { "snapshot-count": "20", "snapshot-catchup-entries": "10" }, 100, 10, true],
   ["few entries of many bytes, within what is kept", { "snapshot-bytes": "65536" }, 200, 50_000, false],
   ["few entries of more bytes than are kept", { "snapshot-bytes": "65536" }, 750, 50_000, true],
 ] as const) {

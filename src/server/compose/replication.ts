@@ -128,7 +128,7 @@ function createSnapshotting(
       entries: options.snapshotCount,
       bytes: options.snapshotBytes,
       last: lastSnapshot,
-      ...(options.catchUpEntries === undefined ? {} : { catchUpEntries: options.catchUpEntries }),
+      catchUpEntries: options.catchUpEntries,
     },
     {
       ...{ raft, shell, storage, log, clock, logger, fatal, meters },

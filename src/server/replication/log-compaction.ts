@@ -24,8 +24,6 @@ import type { SnapshotMaker } from "../snapshot/snapshot-maker.ts";
 import { catchUpBytes, firstToKeep, holdBytes } from "./log-trimming.ts";
 import type { RaftShell } from "./raft-shell.ts";
 
-/** Entries kept behind the cut for slow followers, unless told otherwise (etcd.md 18: snapshot-catchup-entries). */
-const catchUpEntriesDefault = 5000;
 /** The log in memory is trimmed after this many applied entries, appended bytes or milliseconds, whichever comes first. */
 const trimEvery = { entries: 200, bytes: 512 * 1024, ms: 1000 };
 
@@ -40,7 +38,7 @@ export interface CompactionFacts {
 type CutMeters = Pick<ServerMeters, "snapDatabaseSyncSeconds" | "snapSyncSeconds">;
 
 export class LogCompaction {
-  readonly #options: { readonly entries: number; readonly bytes: number; readonly catchUpEntries?: number };
+  readonly #options: { readonly entries: number; readonly bytes: number; readonly catchUpEntries: number };
   readonly #raft: Raft;
   readonly #shell: RaftShell;
   readonly #storage: StorageSlot;
@@ -64,7 +62,7 @@ export class LogCompaction {
       entries: number;
       bytes: number;
       last: Index;
-      catchUpEntries?: number;
+      catchUpEntries: number;
     },
     modules: {
       raft: Raft;
@@ -136,7 +134,7 @@ export class LogCompaction {
     this.#trimmedAt = { applied, bytes, ms: now };
     const keepFrom = firstToKeep(this.#raft, {
       applied,
-      recentEntries: this.#options.catchUpEntries ?? catchUpEntriesDefault,
+      recentEntries: this.#options.catchUpEntries,
       held: this.holds.keepFrom,
       memoryLimitBytes: this.#facts.memoryLimitBytes,
       isConnected: this.#facts.isConnected,
@@ -158,7 +156,7 @@ export class LogCompaction {
     );
     this.#meters.snapSyncSeconds.observe((this.#clock.now() - flushed) / 1000);
     this.#last = index;
-    const { catchUpEntries = catchUpEntriesDefault } = this.#options;
+    const { catchUpEntries } = this.#options;
     const spared = Math.max(index - catchUpEntries + 1, this.#raft.log.firstIndexWithinBytes(catchUpBytes));
     const held = this.holds.keepFrom;
     const wanted =

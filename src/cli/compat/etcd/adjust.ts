@@ -70,6 +70,7 @@ const token: Rule = (value) => {
 
 const rules: Readonly<Record<string, Rule>> = {
   "snapshot-count": clamped("snapshot-count"),
+  "snapshot-catchup-entries": clamped("snapshot-catchup-entries"),
   "heartbeat-interval": clamped("heartbeat-interval"),
   "election-timeout": clamped("election-timeout"),
   "quota-backend-bytes": integer(-1, Number.MAX_SAFE_INTEGER),

@@ -12,7 +12,7 @@ const member: readonly Row[] = [
   ["data-dir", "text", "NAME.etcd"],
   ["wal-dir", "text", ""],
   ["snapshot-count", "count", "10000"],
-  ["snapshot-catchup-entries", "count", "5000", "Number of entries kept after log compaction for slow followers", "always 5000"],
+  ["snapshot-catchup-entries", "count", "5000"],
   ["heartbeat-interval", "count", "100"],
   ["election-timeout", "count", "1000"],
   ["initial-election-tick-advance", "switch", "true", "Shorten the first election timeout at startup", "always enabled"],
