@@ -7,7 +7,7 @@ import { showEach } from "./each.ts";
 import { Patience } from "./patience.ts";
 import { Machines, placedOutcome, unitOutcome } from "./place.ts";
 import { unitWord } from "./unit-name.ts";
-import { absent, reached } from "./wait.ts";
+import { absent, ended, reached, runningState } from "./wait.ts";
 
 function lower(verb: string, done: string, goal: Goal): Handler {
   return async (given, terminal) => {
@@ -22,13 +22,16 @@ function lower(verb: string, done: string, goal: Goal): Handler {
       if (!unit) throw failure(`unit ${name} not found`);
       if (verb === "stop" && unit.desiredState === "inactive")
         throw failure(`Unable to stop unit ${name} in state inactive`);
-      if (unit.desiredState !== goal) await fleet.put(name, { desiredState: goal });
+      const isStartedByOther =
+        verb === "stop" && unit.desiredState === "loaded" && (await runningState(fleet, name)) !== undefined;
+      if (unit.desiredState !== goal || isStartedByOther) await fleet.put(name, { desiredState: goal });
       if (isGlobal(unit)) return unitOutcome(name, null, `Triggered global unit ${name} ${verb}`);
       lowered.push(name);
       if (!patience.block) return unitOutcome(name, null, `Triggered unit ${name} ${verb}`);
       const { machineID } = await reached(fleet, name, goal, patience, (line) =>
         terminal.complain(`agent: ${line}`),
       );
+      if (isStartedByOther) await ended(fleet, name, patience);
       // It counts as inactive when no machine is to have it; the one that had it may still be stopping it.
       if (goal === "inactive") await absent(fleet, name, patience);
       return placedOutcome({ name, machineID }, goal, machines);

@@ -8,7 +8,7 @@ import { Patience } from "./patience.ts";
 import { launchedOutcome, Machines, unitOutcome } from "./place.ts";
 import { unitWord } from "./unit-name.ts";
 import { sameUnit } from "./unit-source.ts";
-import { active, reached } from "./wait.ts";
+import { active, ended, reached, runningState } from "./wait.ts";
 
 export const handleRestart: Handler = async (given, terminal) => {
   const fleet = await connectFleet(given, terminal);
@@ -31,6 +31,10 @@ export const handleRestart: Handler = async (given, terminal) => {
       await patience.answer(() => fleet.put(name, { desiredState: "loaded" }));
       // A fleetd overlooks what is taken back at once. Else nothing is waited for: whatever ends this command, the unit must not stay stopped.
       if (!seesEachOrder && !global && patience.block) await reached(fleet, name, "loaded", patience);
+    } else if (await runningState(fleet, name)) {
+      // Another unit has started it. Launching it would keep that process.
+      await patience.answer(() => fleet.put(name, { desiredState: "loaded" }));
+      await ended(fleet, name, patience);
     }
     await patience.answer(() => fleet.put(name, { desiredState: "launched" }));
     if (global) return unitOutcome(name, null, `Triggered global unit ${name} restart`);

@@ -1,4 +1,5 @@
 /** Waiting for a unit to get where it was told to go (fleet.md 2.3), by asking the API now and then. */
+import { isRunning } from "../../units/core/state.ts";
 import { hashOfUnitText, serializeUnitFile } from "../../units/core/unit-file.ts";
 import { failure } from "../errors.ts";
 import { type FleetApi, type FleetUnit, type FleetUnitState, type Goal, isGlobal } from "../fleet-api.ts";
@@ -118,6 +119,27 @@ export async function active(
     // Its machine has fallen silent: the unit may be on its way to another one, or not be wanted any more.
     if (now === "" && performance.now() > graceEnd) await reached(fleet, name, "launched", patience);
     await patience.next(() => `unit ${name} was launched but is still ${shown}`);
+  }
+}
+
+/** A host that has not begun to stop a unit by then runs an older release, or something keeps starting the unit. */
+const stopBeginsMs = 15_000;
+
+/** The state of the unit on a host where it runs. A loaded unit does so when another unit has started it. */
+export async function runningState(fleet: FleetApi, name: string): Promise<FleetUnitState | undefined> {
+  return (await fleet.states(name)).find((state) => isRunning(state.systemdActiveState || "inactive"));
+}
+
+/** Resolves once the unit runs nowhere. */
+export async function ended(fleet: FleetApi, name: string, patience: Patience): Promise<void> {
+  const giveUpAt = performance.now() + stopBeginsMs;
+  for (;;) {
+    const state = await patience.answer(() => runningState(fleet, name));
+    if (!state) return;
+    const problem = `unit ${name} is still ${state.systemdActiveState} on ${await machineText(fleet, state.machineID, patience)}`;
+    if (state.systemdActiveState !== "deactivating" && performance.now() > giveUpAt)
+      throw failure(`${problem}, where another unit has started it; stop that unit, or unload ${name}`);
+    await patience.next(() => problem);
   }
 }
 

@@ -7,6 +7,7 @@
  *     wanted, absent            load                  not wanted, present            unload
  *     other content             unload, then load     loaded, wanted launched        start
  *     launched, wanted loaded   stop                  launched by an earlier order   stop, then start
+ *     started by another unit, then wanted loaded by a new order                     stop
  *     only [X-Fleet] differs, or its place before or behind the fence                load: what runs goes on
  *
  * Without contact to the engine a host goes on as it is. Only units behind the fence (`Lost=stop`) need its confirmation, to start and
@@ -20,7 +21,7 @@ import type { FoundUnit } from "./driver.ts";
 import { MultiMap } from "./multi-map.ts";
 import type { Unit } from "./registry.ts";
 import type { UnitReport } from "./report.ts";
-import { type LostMode, type SystemdState, sameState, unknownState } from "./state.ts";
+import { isRunning, type LostMode, type SystemdState, sameState, unknownState } from "./state.ts";
 import { withoutSection } from "./unit-file.ts";
 
 export type UnitTask = "load" | "start" | "stop" | "unload";
@@ -77,7 +78,7 @@ interface Held {
   given: Given;
   loaded: boolean;
   launched: boolean;
-  /** What it was launched by (Unit.order); 0: nobody knows, and it counts as the present one. */
+  /** The last order that was carried out (Unit.order); 0: nobody knows, and it counts as the present one. */
   order: number;
   busy: Task | null;
   /** The fence fired while a task was under way that only counts behind an open one. */
@@ -213,7 +214,13 @@ export class Machine {
   /** A unit that runs is taken over as it is; nothing is restarted. */
   #adopt({ name, hash, text, fenced, launched, order, state }: FoundUnit & { readonly hash: string }): void {
     if (fenced) this.#usesFence = true;
-    const held = { ...fresh({ hash, text, fenced }), loaded: true, launched, order, state };
+    const held = {
+      ...fresh({ hash, text, fenced }),
+      loaded: true,
+      launched,
+      order: launched ? order : 0,
+      state,
+    };
     forgetIfVanished(held);
     this.#held.set(name, held);
   }
@@ -302,12 +309,14 @@ export class Machine {
     if (held.busy !== null) return;
     const wanted = this.#wanted!.get(name);
     const given = wanted ? this.#given(wanted) : held.given;
-    if (held.order === 0 && wanted) held.order = wanted.order;
+    // An order to stop does not apply to a later start by another unit.
+    const isStopped = !held.launched && !isRunning(held.state.active);
+    if (wanted && (held.order === 0 || isStopped)) held.order = wanted.order;
     const next = nextTask(held, given, wanted);
     const order = wanted?.order ?? 0;
     if (!next || (now < held.retryAt && isSameAgain(held.failed, next.task, order))) return;
     if (now >= this.#armedUntil && needsLease(next.task, held, given)) return;
-    if (held.launched && (next.task === "stop" || next.task === "unload")) this.#noteCompanions(name);
+    if (next.task === "stop" || (held.launched && next.task === "unload")) this.#noteCompanions(name);
     held.busy = { type: "task", unit: name, given, order, ...next };
     held.fencedMeanwhile = false;
     effects.push(held.busy);
@@ -317,7 +326,7 @@ export class Machine {
   #noteCompanions(unit: string): void {
     for (const name of this.#companions.get(unit)) {
       const held = this.#held.get(name);
-      const runs = held?.launched && !["inactive", "failed"].includes(held.state.active);
+      const runs = held?.launched && isRunning(held.state.active);
       // Each once: bonds may lead in circles.
       if (!runs || held.stoppedWith !== null) continue;
       held.stoppedWith = unit;
@@ -389,8 +398,8 @@ function nextTask(
   if (held.given.hash !== given.hash) return { task: "load", reason: "[X-Fleet] section changed" };
   if (held.given.fenced !== given.fenced)
     return { task: "load", reason: given.fenced ? "fencing enabled" : "fencing disabled" };
-  if (!held.launched)
-    return desired === "launched" ? { task: "start", reason: "desired state is launched" } : undefined;
+  if (!held.launched && desired === "launched") return { task: "start", reason: "desired state is launched" };
+  if (!held.launched && held.order === order) return undefined;
   if (desired === "loaded") return { task: "stop", reason: "desired state is loaded" };
   if (held.order !== order) return { task: "stop", reason: "unit was stopped and relaunched" };
   return undefined;

@@ -75,6 +75,11 @@ export interface SystemdState {
   readonly pulledBytes?: number;
 }
 
+/** Whether a unit in this active state has not ended. */
+export function isRunning(active: string): boolean {
+  return active !== "inactive" && active !== "failed";
+}
+
 /** Of a unit that its service manager has not said anything about. */
 export const unknownState: SystemdState = { load: "not-found", active: "inactive", sub: "dead" };
 

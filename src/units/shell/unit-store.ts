@@ -148,7 +148,9 @@ function planPut(
     return { request: writeUnit(unit, { hash, text }, state, stored?.seen ?? null), created: true };
   }
   assert(stored, "an update without content targets an existing unit");
-  if (stays) {
+  // A loaded unit can run because another unit wants it, so a repeated request to stop is a new order (Unit.order).
+  const isStop = desired === "loaded" && options.length === 0;
+  if (stays && !isStop) {
     const { objectRevision, desiredRevision } = stored.seen;
     const revision = Math.max(objectRevision, desiredRevision);
     return { done: { change: { type: "stored", created: false }, revision } };

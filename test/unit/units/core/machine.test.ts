@@ -194,6 +194,18 @@ test("each order is one stop and one start", async (t) => {
   t.strictSame(b.step({ type: "done", unit: "a.service", task: "start" }), ["report"]);
 });
 
+test("a loaded unit that another unit has started stops at the next order", async (t) => {
+  const b = bench("run");
+  const loaded = (order: number): string[] => b.wants({ name: "a.service", desired: "loaded", order });
+  loaded(10);
+  b.step({ type: "done", unit: "a.service", task: "load" });
+  t.strictSame(loaded(11), ["report"], "nothing runs yet");
+  t.strictSame(b.step({ type: "state", unit: "a.service", state: active }), ["report"], "it may run");
+  t.strictSame(loaded(11), ["report"]);
+  t.strictSame(loaded(12), ["stop a.service (desired state is loaded)", "report"]);
+  t.strictSame(b.step({ type: "done", unit: "a.service", task: "stop" }), ["report"], "once");
+});
+
 test("a sidekick that goes down with its unit, by an order for that one, comes up with it", async (t) => {
   const b = bench("run");
   const main = { name: "web@1.service" };
