@@ -48,6 +48,7 @@ export async function composeServer(
     kv: services.kv,
     identity,
     store: state.store,
+    catchUp: services.catchUp,
     signal: scope.signal,
     logger,
   });

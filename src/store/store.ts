@@ -73,6 +73,7 @@ export class Store {
   readonly #watches: WatchHub;
   readonly #applier: Applier;
   #appliedIndex: Index = Index(0);
+  #revisionBeforeLoad = 1;
   #loading = false;
   /** An entry is being applied in steps. */
   #stepping = false;
@@ -115,8 +116,9 @@ export class Store {
   }
 
   /** The newest main revision (etcd.md 4.1). */
+  /** While a snapshot is being loaded, the revision from before: response headers must never go back. */
   get revision(): number {
-    return this.keyspace.revision;
+    return this.#loading ? this.#revisionBeforeLoad : this.keyspace.revision;
   }
 
   get compactRevision(): number {
@@ -203,6 +205,7 @@ export class Store {
   /** Forgets all state, for a snapshot that comes next: `load` again. Watch streams stay, and wait. */
   reset(): void {
     assert(!this.#stepping, "a partially applied entry must finish before the state is replaced");
+    this.#revisionBeforeLoad = this.revision;
     this.#loading = true;
     this.treeWatches.end();
     this.keyspace.reset();

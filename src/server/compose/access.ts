@@ -18,7 +18,7 @@ export function createAccess(
   components: Components,
 ): Pick<Server, "admin" | "gate" | "v2Callers" | "httpAuthority"> {
   const { options, authBase, scope, clock } = context;
-  const { store, shell, kv, membership, diskMonitor } = components;
+  const { store, shell, kv, membership, diskMonitor, catchUp } = components;
   const auth = openAuth(authBase, { ...context, store, kv });
   const admin = createAdmin(context, components, auth);
   const leaderLoss = new LeaderLoss(options, { hasLeader: () => shell.leader !== null, clock });
@@ -28,6 +28,7 @@ export function createAccess(
     hasLeader: () => shell.leader !== null,
     leaderLoss,
     diskMonitor,
+    catchUp,
     isLearner: () => membership.isLearner,
     authEnabled: () => store.auth.table.enabled,
     authRevision: () => store.auth.table.revision,

@@ -10,6 +10,7 @@ import { LeaseCheckpoints } from "../lease/lease-checkpoints.ts";
 import { LeaseExpiry } from "../lease/lease-expiry.ts";
 import { hashKvOf } from "../maintenance/hash-kv.ts";
 import { Maintenance } from "../maintenance/maintenance.ts";
+import { CatchUp, type CatchUpFacts } from "../membership/catch-up.ts";
 import { Membership } from "../membership/membership.ts";
 import { ServerSurvey } from "../membership/survey.ts";
 import { StateMachine } from "../replication/state-machine.ts";
@@ -20,6 +21,7 @@ import type { State } from "./state.ts";
 export interface Services {
   readonly kv: Member;
   readonly v2: V2Member;
+  readonly catchUp: CatchUp;
   readonly expiry: LeaseExpiry;
   readonly checkpoints: LeaseCheckpoints;
   readonly maintenance: Maintenance;
@@ -32,7 +34,8 @@ export function createServices(context: ServerContext, below: State & Replicatio
   const { parts, clock, meters } = context;
   const { store, storage, pending, raft, shell, transport, diskMonitor } = below;
   const services = new ExtensionPoint<Services>();
-  const keys = createKv(context, below, services);
+  const catchUp = createCatchUp(context, below);
+  const keys = createKv(context, { ...below, catchUp }, services);
   const leases = createLeaseTimers(context, store, keys.kv);
   const { maintenance, membership } = createClusterServices(context, below, keys.kv);
   const stateMachine = new StateMachine({
@@ -50,7 +53,7 @@ export function createServices(context: ServerContext, below: State & Replicatio
   });
   const isStalled = (): boolean => shell.isStalled || diskMonitor.isBehind || diskMonitor.isFull;
   const survey = new ServerSurvey({ raft, store, transport, isStalled, clock });
-  return services.provide({ ...keys, ...leases, maintenance, membership, survey, stateMachine });
+  return services.provide({ ...keys, ...leases, catchUp, maintenance, membership, survey, stateMachine });
 }
 
 /** Reschedules the leader's lease timers. */
@@ -59,10 +62,36 @@ export function leasesChanged({ expiry, checkpoints }: Services): void {
   checkpoints.leasesChanged();
 }
 
+function createCatchUp(
+  { identity, scope, clock, timeoutMs }: ServerContext,
+  { store, shell, diskMonitor }: State & Replication,
+): CatchUp {
+  const recovered = { commit: shell.commit, lastIndex: shell.lastIndex };
+  const facts = (): CatchUpFacts => ({
+    joined: identity.joined,
+    isPublished: Boolean(store.members.get(identity.memberId)?.name),
+    hasLeader: shell.leader !== null,
+    hasDiskFault: diskMonitor.isBehind || diskMonitor.isFull,
+    applied: store.appliedIndex,
+    recovered,
+  });
+  return new CatchUp({ timeoutMs }, { facts, clock, signal: scope.signal });
+}
+
 /** The other services propose through `kv`, and `kv` consults them through `later` while it serves a request. */
 function createKv(
   { options, identity, clock, turn, logger, etcdVersion, timeoutMs, memory }: ServerContext,
-  { store, pump, shell, transport, pending, timeouts, snapshots, diskMonitor }: State & Replication,
+  {
+    store,
+    pump,
+    shell,
+    transport,
+    pending,
+    timeouts,
+    snapshots,
+    diskMonitor,
+    catchUp,
+  }: State & Replication & Pick<Services, "catchUp">,
   later: ExtensionPoint<Services>,
 ): Pick<Services, "kv" | "v2"> {
   const { requestBytesMax, txnOperationsMax, quotaBytes } = options.limits;
@@ -113,7 +142,7 @@ function createKv(
     },
   );
   diskMonitor.onFull = () => kv.failWaiting();
-  return { kv, v2: new V2Member({ kv, store, shell, slices, pump, quota, indexLimit }) };
+  return { kv, v2: new V2Member({ kv, store, shell, slices, pump, quota, indexLimit, catchUp }) };
 }
 
 function createLeaseTimers(

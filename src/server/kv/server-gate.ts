@@ -4,15 +4,17 @@ import { authEnablePath, authenticatePath, type Metadata } from "../../api/trans
 import { anonymous, callerWithToken, type Gate, tokenOf } from "../../api/v3/gate.ts";
 import { KvError } from "../../store/errors.ts";
 import { type Caller, relayedHeader } from "../../store/kv.ts";
-import { serverBehind } from "../../store/wire/status.ts";
+import { serverBehind, serverCatchingUp } from "../../store/wire/status.ts";
 import type { Identity, Tokens } from "../auth/tokens.ts";
 import type { DiskMonitor } from "../disk/disk-monitor.ts";
+import type { CatchUp } from "../membership/catch-up.ts";
 import type { LeaderLoss } from "./leader-loss.ts";
 
 export interface ServerGateModules {
   readonly hasLeader: () => boolean;
   readonly leaderLoss: Pick<LeaderLoss, "listen">;
   readonly diskMonitor: Pick<DiskMonitor, "isBehind" | "onBehind">;
+  readonly catchUp: Pick<CatchUp, "wait" | "hasReachedQuorum">;
   readonly isLearner: () => boolean;
   readonly authEnabled: () => boolean;
   readonly authRevision: () => number;
@@ -49,11 +51,21 @@ export class ServerGate implements Gate {
   }
 
   admit(path: string, metadata: Metadata): Caller | Promise<Caller> {
-    const { hasLeader, isLearner, authEnabled, tokens, diskMonitor } = this.#modules;
+    const { hasLeader, isLearner, diskMonitor, catchUp } = this.#modules;
     if (diskMonitor.isBehind && !behindPaths.has(path)) throw new KvError("kv.unavailable", serverBehind);
     if (isLearner() && !learnerPaths.has(path)) throw new KvError("kv.learner-unsupported");
     if (!isText(metadata.get("client-api-version"))) throw new KvError("kv.invalid-client-api-version");
-    if (metadata.get("hasleader") === "true" && !hasLeader()) throw new KvError("kv.no-leader");
+    if (metadata.get("hasleader") === "true" && !hasLeader()) {
+      // "No leader" ends a client's watch for good, and every restart begins without a leader.
+      const isStarting = streamPaths.has(path) && !catchUp.hasReachedQuorum;
+      throw isStarting ? new KvError("kv.unavailable", serverCatchingUp) : new KvError("kv.no-leader");
+    }
+    const catchingUp = catchUp.wait();
+    return catchingUp ? catchingUp.then(() => this.admit(path, metadata)) : this.#identify(path, metadata);
+  }
+
+  #identify(path: string, metadata: Metadata): Caller | Promise<Caller> {
+    const { hasLeader, authEnabled, tokens } = this.#modules;
     if (path === authEnablePath && !authEnabled())
       this.lastToEnableAuth = {
         address: metadata.address ?? "",

@@ -25,6 +25,7 @@ import type {
   V2WatchSink,
 } from "../../store/v2/v2-client.ts";
 import type { V2Permit } from "../../store/v2/watches.ts";
+import type { CatchUp } from "../membership/catch-up.ts";
 import type { RaftShell } from "../replication/raft-shell.ts";
 import type { IndexLimit } from "./index-limit.ts";
 import type { Member } from "./member.ts";
@@ -40,6 +41,7 @@ export interface V2MemberModules {
   readonly slices: Slices;
   readonly pump: WatchPump;
   readonly quota: Quota;
+  readonly catchUp: Pick<CatchUp, "wait">;
   readonly indexLimit?: IndexLimit | undefined;
 }
 
@@ -54,6 +56,8 @@ export class V2Member implements V2Client {
   }
 
   get(request: V2Get, options: CallOptions = {}): V2Answer | Promise<V2Answer> {
+    const catchingUp = this.#modules.catchUp.wait();
+    if (catchingUp) return catchingUp.then(() => this.get(request, options));
     const later = this.#modules.kv.readable(!request.quorum, options);
     return later ? later.then(() => this.#read(request, options)) : this.#read(request, options);
   }
@@ -114,7 +118,9 @@ export class V2Member implements V2Client {
   }
 
   async watch(request: V2WatchRequest, sink: V2WatchSink, options: CallOptions = {}): Promise<V2Watcher> {
-    const { kv, store, pump } = this.#modules;
+    const { kv, store, pump, catchUp } = this.#modules;
+    const catchingUp = catchUp.wait();
+    if (catchingUp) await catchingUp;
     await kv.readable(true, options);
     store.checkReadable();
     const permit = this.#permit(needsOfWatch(request), options.caller);

@@ -5,6 +5,7 @@ import { KvError } from "../../store/errors.ts";
 import type { Store } from "../../store/store.ts";
 import type { ClusterIdentity } from "../identity.ts";
 import type { Member } from "../kv/member.ts";
+import type { CatchUp } from "./catch-up.ts";
 
 /** Publishes name and client URLs, as soon as there is a leader; tries until it succeeds or the member stops. */
 export async function publish(
@@ -13,11 +14,12 @@ export async function publish(
     readonly kv: Member;
     readonly identity: ClusterIdentity;
     readonly store: Store;
+    readonly catchUp: CatchUp;
     readonly signal: AbortSignal;
     readonly logger: Logger;
   },
 ): Promise<void> {
-  const { kv, identity, store, signal, logger } = modules;
+  const { kv, identity, store, catchUp, signal, logger } = modules;
   const attributes = {
     ID: identity.memberId,
     name: options.name,
@@ -26,6 +28,7 @@ export async function publish(
   while (!signal.aborted) {
     try {
       await kv.barrier(signal);
+      catchUp.hasReachedQuorum = true;
       const known = store.members.get(identity.memberId);
       const same =
         known?.name === attributes.name && known.clientURLs.join() === attributes.clientURLs.join();

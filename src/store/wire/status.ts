@@ -181,6 +181,10 @@ export const responseRejected =
 /** The message of `kv.unavailable` from a server that has not run the request, which another server can therefore take. */
 export const serverBehind = "argosy: this server's disk is stalled or full; use another server";
 
+/** The rejection by a server that has just joined or started, and whose store is still out of date. */
+export const serverCatchingUp =
+  "argosy: this server has not caught up with the cluster yet; retry, or use another server";
+
 /** For an operator, whose credentials may be valid on this host only. */
 export const behindAdvice =
   "this server is behind because its disk is stalled or full; free some space on it, or log in to another server and run the command there";
@@ -224,4 +228,10 @@ function codeByNumber({ code, message }: GrpcStatus): KvErrorCode {
   if (code === GrpcCode.DEADLINE_EXCEEDED) return "kv.timeout";
   if (code === GrpcCode.UNIMPLEMENTED) return "kv.unimplemented";
   return "kv.unknown";
+}
+
+/** The `cancel_reason` of a watcher holds the text of a whole gRPC error (etcd.md 5.4). */
+export function kvErrorOfCancelReason(reason: string): KvError {
+  const [, message = reason] = /desc = (.*)$/s.exec(reason) ?? [];
+  return kvErrorOfStatus({ code: GrpcCode.UNKNOWN, message });
 }

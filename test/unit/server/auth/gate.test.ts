@@ -15,10 +15,12 @@ function world() {
   const identity = (token: string): Identity => ({
     caller: () => (state.known.has(token) ? { user: "u", authRevision: 3, token } : invalid()),
   });
+  const catchUp = { wait: () => null, hasReachedQuorum: true };
   const gate = new ServerGate({
     hasLeader: () => state.leader,
     leaderLoss: { listen: () => () => {} },
     diskMonitor: { isBehind: false, onBehind: () => () => {} },
+    catchUp,
     isLearner: () => state.learner,
     authEnabled: () => state.enabled,
     authRevision: () => 7,
@@ -35,7 +37,7 @@ function world() {
   });
   const admit = async (path: string, headers: Record<string, string> = {}) =>
     gate.admit(path, new Map(Object.entries(headers)));
-  return { state, admit };
+  return { state, admit, catchUp };
 }
 
 test("a token says who calls", async (t) => {
@@ -49,6 +51,14 @@ test("a token says who calls", async (t) => {
   t.match(await admit("/etcdserverpb.Auth/Authenticate", { token: "bad" }), { user: null });
   state.enabled = false;
   t.match(await admit(put, { token: "bad" }), { user: null, token: "bad" }, "ignored while auth is off");
+});
+
+test("a watch outlasts the election that follows a start", async (t) => {
+  const { state, admit, catchUp } = world();
+  state.leader = false;
+  await t.rejects(admit(watch, { hasleader: "true" }), { code: "kv.no-leader" });
+  catchUp.hasReachedQuorum = false;
+  await t.rejects(admit(watch, { hasleader: "true" }), { code: "kv.unavailable" });
 });
 
 test("auth may be on again where this member has not come yet", async (t) => {
