@@ -10,8 +10,8 @@ import { serveRoutes, unknownRoutes } from "../api/serve-routes.ts";
 import { AgentError } from "../base/errors.ts";
 import type { Clock, Logger } from "../base/ports.ts";
 import { openInScope, type Scope } from "../base/scope.ts";
+import type { Credentials } from "../client/login.ts";
 import { RemoteKv } from "../client/remote-kv.ts";
-import { type Login, SignedInKv } from "../client/signed-in-kv.ts";
 import type { AgentConfig } from "../config/config.ts";
 import { assertListenable } from "../host/port-probe.ts";
 import { dialing } from "../host/tls/dialing.ts";
@@ -33,7 +33,7 @@ export interface AloneOptions {
   /** Where /healthz and /readyz are served; null: nowhere. */
   readonly health: ListenAddress | null;
   /** Who this is to a store with users; null: nobody in particular. */
-  readonly login: Login | null;
+  readonly login: Credentials | null;
 }
 
 /** This host cannot carry an overlay, and there is nothing else to do. */
@@ -101,12 +101,17 @@ async function open(
   };
 }
 
-function openKv(config: AgentConfig, login: Login | null, modules: AgentModules, scope: Scope): KvClient {
+function openKv(
+  config: AgentConfig,
+  login: Credentials | null,
+  modules: AgentModules,
+  scope: Scope,
+): KvClient {
   const endpoints = config.store.type === "member" ? [] : config.store.endpoints;
   const tls = dialing(config.tls.servers, modules);
-  const kv = new RemoteKv({ endpoints, requestTimeoutMs, tls }, modules);
+  const kv = new RemoteKv({ endpoints, requestTimeoutMs, tls, credentials: login ?? undefined }, modules);
   scope.defer(() => kv.close());
-  return login === null ? kv : new SignedInKv(login, kv);
+  return kv;
 }
 
 /** subnet.env, and when it was first written: from then on containers can be attached. */

@@ -16,6 +16,7 @@ import { pauseBefore } from "./backoff.ts";
 import type { Connections } from "./connections.ts";
 import type { CallEnd } from "./grpc-call.ts";
 import type { GrpcConnection } from "./grpc-connection.ts";
+import { type Login, loginsMax, needsLogin } from "./login.ts";
 import { metadataOf } from "./metadata.ts";
 import { ResponseMemory, reserveStream } from "./response-memory.ts";
 import { type CallKind, isForAnotherServer, mayResend } from "./retry.ts";
@@ -25,6 +26,8 @@ export interface CallsModules {
   readonly clock: Clock;
   /** Aborted when the client closes. */
   readonly closed: AbortSignal;
+  /** Supplies the token of every call. */
+  readonly login?: Login | undefined;
 }
 
 /** When a call is given up. */
@@ -47,9 +50,10 @@ export class Calls {
   async unary(kind: CallKind, path: string, message: Uint8Array, options: CallOptions): Promise<Uint8Array> {
     const patience = this.#patience(options);
     const { signal } = patience;
-    const metadata = metadataOf(options.caller);
+    const { login } = this.#modules;
     const memory = new ResponseMemory(kind, options.memory);
     try {
+      let logins = 0;
       let failure = new KvError("kv.canceled");
       for (let attempt = 0; ; attempt++) {
         const connection = await this.#connected(attempt, failure, signal);
@@ -58,6 +62,7 @@ export class Calls {
           continue;
         }
         if (kind === "long") patience.endless();
+        const metadata = metadataOf(options.caller, login?.token);
         let end = await connection.unary(path, message, metadata, signal, memory.accepts);
         while (memory.isWaiting) {
           await memory.granted(signal);
@@ -67,7 +72,9 @@ export class Calls {
           if (end.message === null) throw new KvError("kv.unknown", "the response contains no message");
           return end.message;
         }
-        failure = this.#refused(kind, connection, end, attempt, options);
+        if (login && needsLogin(kvErrorOfStatus(end.status)) && logins++ < loginsMax)
+          await login.renew(metadata.token);
+        else failure = this.#refused(kind, connection, end, attempt, options);
       }
     } catch (error) {
       throw this.#meant(error, signal, options);
@@ -80,8 +87,9 @@ export class Calls {
   async *stream(path: string, message: Uint8Array, options: CallOptions): AsyncGenerator<Uint8Array, void> {
     const patience = this.#patience(options);
     const { signal } = patience;
-    const request = { path, message, metadata: metadataOf(options.caller) };
+    const { login } = this.#modules;
     try {
+      let logins = 0;
       await reserveStream(options.memory);
       let failure = new KvError("kv.canceled");
       for (let attempt = 0; ; attempt++) {
@@ -91,7 +99,8 @@ export class Calls {
           continue;
         }
         patience.endless();
-        const pieces = answers(connection, request, signal);
+        const metadata = metadataOf(options.caller, login?.token);
+        const pieces = answers(connection, { path, message, metadata }, signal);
         let begun = false;
         let next = await pieces.next();
         try {
@@ -104,7 +113,9 @@ export class Calls {
         }
         if (next.value.fate === "answered" && next.value.status.code === GrpcCode.OK) return;
         if (begun) throw kvErrorOfStatus(next.value.status);
-        failure = this.#refused("read", connection, next.value, attempt, options);
+        if (login && needsLogin(kvErrorOfStatus(next.value.status)) && logins++ < loginsMax)
+          await login.renew(metadata.token);
+        else failure = this.#refused("read", connection, next.value, attempt, options);
       }
     } catch (error) {
       throw this.#meant(error, signal, options);
@@ -116,10 +127,11 @@ export class Calls {
   #patience(options: CallOptions): Patience {
     const { clock, closed } = this.#modules;
     const timeout = new AbortController();
-    const timer = clock.at(Instant(clock.now() + this.#timeoutMs), () => timeout.abort());
+    const deadline = Instant(clock.now() + this.#timeoutMs);
+    const timer = Number.isFinite(deadline) ? clock.at(deadline, () => timeout.abort()) : null;
     const signals = [timeout.signal, closed];
     if (options.signal) signals.push(abortSignalOf(options.signal));
-    return { signal: AbortSignal.any(signals), endless: () => timer.cancel() };
+    return { signal: AbortSignal.any(signals), endless: () => timer?.cancel() };
   }
 
   /** Why the call failed for good is thrown; a failure after which it may be tried elsewhere is returned. */

@@ -3,10 +3,13 @@ import { type Caller, relayedHeader } from "../store/kv.ts";
 
 export type CallMetadata = Readonly<Record<string, string>>;
 
-/** The caller's token, and that he wants a leader. The agent's own calls have neither. */
-export function metadataOf(caller: Caller | undefined): CallMetadata {
+/** `token` replaces the caller's. The agent's own calls have no caller. */
+export function metadataOf(
+  caller: Caller | undefined,
+  token: string | undefined = caller?.token,
+): CallMetadata {
   return {
-    ...(caller?.token === undefined ? {} : { token: caller.token }),
+    ...(token === undefined ? {} : { token }),
     ...(caller?.requiresLeader ? { hasleader: "true" } : {}),
     ...(caller?.isRelayed ? { [relayedHeader]: "*/*" } : {}),
   };

@@ -22,11 +22,17 @@ import {
   type WatchStream,
 } from "../store/kv.ts";
 import { checkRangeStream } from "../store/mvcc/range-stream.ts";
-import { SnapshotRequest, SnapshotResponse } from "../store/wire/admin-messages.ts";
+import {
+  AuthenticateRequest,
+  AuthenticateResponse,
+  SnapshotRequest,
+  SnapshotResponse,
+} from "../store/wire/admin-messages.ts";
 import * as wire from "../store/wire/messages.ts";
 import type { Codec, Init } from "../store/wire/protobuf.ts";
 import { Calls } from "./calls.ts";
 import { Connections, type ConnectionsOptions } from "./connections.ts";
+import { type Credentials, Login } from "./login.ts";
 import { RemoteWatch } from "./remote-watch.ts";
 import { type CallKind, txnKind } from "./retry.ts";
 
@@ -36,6 +42,10 @@ export interface RemoteKvOptions extends ConnectionsOptions {
    * may rightly take long (retry.ts) have to be on their way by then.
    */
   readonly requestTimeoutMs: number;
+  /** The user of all calls and watches. The client logs in whenever a server asks for a token or rejects the current one. */
+  readonly credentials?: Credentials | undefined;
+  /** Replaces `requestTimeoutMs` for a login. */
+  readonly loginTimeoutMs?: number;
 }
 
 export class RemoteKv implements KvClient, AdminClient {
@@ -44,6 +54,7 @@ export class RemoteKv implements KvClient, AdminClient {
   readonly #watches = new Set<RemoteWatch>();
   readonly #closed = new AbortController();
   readonly #calls: Calls;
+  readonly #login: Login | undefined;
 
   readonly range = this.#rpc("read", "KV/Range", wire.RangeRequest, wire.RangeResponse);
   readonly put = this.#rpc("write", "KV/Put", wire.PutRequest, wire.PutResponse);
@@ -90,11 +101,18 @@ export class RemoteKv implements KvClient, AdminClient {
   constructor(options: RemoteKvOptions, modules: { clock: Clock; logger: Logger }) {
     this.#clock = modules.clock;
     this.#connections = new Connections(options, modules);
-    this.#calls = new Calls(options, {
-      connections: this.#connections,
-      clock: modules.clock,
-      closed: this.#closed.signal,
-    });
+    const shared = { connections: this.#connections, clock: modules.clock, closed: this.#closed.signal };
+    const { credentials, loginTimeoutMs = options.requestTimeoutMs } = options;
+    if (credentials) {
+      const calls = new Calls({ requestTimeoutMs: loginTimeoutMs }, shared);
+      this.#login = new Login(() => authenticate(calls, credentials));
+    }
+    this.#calls = new Calls(options, { ...shared, login: this.#login });
+  }
+
+  /** Logs in now, if there are credentials. Throws KvError. */
+  async logIn(): Promise<void> {
+    await this.#login?.renew(undefined);
   }
 
   /** Replaces the servers to connect to. Throws RemoteKvError for a malformed endpoint. */
@@ -205,7 +223,7 @@ export class RemoteKv implements KvClient, AdminClient {
   openWatch(sink: WatchSink, options: Pick<CallOptions, "caller"> = {}): WatchStream {
     const watch = new RemoteWatch(
       { sink, caller: options.caller, onEnd: () => this.#watches.delete(watch) },
-      { connections: this.#connections, clock: this.#clock },
+      { connections: this.#connections, clock: this.#clock, login: this.#login },
     );
     this.#watches.add(watch);
     return watch;
@@ -224,4 +242,11 @@ export class RemoteKv implements KvClient, AdminClient {
       return output.decode(await this.#calls.unary(kind, `/etcdserverpb.${method}`, message, options));
     };
   }
+}
+
+/** Sent as a read, because a second token does no harm. */
+async function authenticate(calls: Calls, credentials: Credentials): Promise<string> {
+  const request = AuthenticateRequest.encode(credentials);
+  const response = await calls.unary("read", "/etcdserverpb.Auth/Authenticate", request, {});
+  return AuthenticateResponse.decode(response).token;
 }

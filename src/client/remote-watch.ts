@@ -8,7 +8,7 @@
  * Watch ids on the wire are the caller's plus one: the wire's 0 means "choose one", and ours must survive the server.
  */
 import type { Clock } from "../base/ports.ts";
-import type { Caller, WatchResponse, WatchSink, WatchStream } from "../store/kv.ts";
+import { type Caller, KvError, type WatchResponse, type WatchSink, type WatchStream } from "../store/kv.ts";
 import { GrpcCode } from "../store/wire/grpc-code.ts";
 import {
   type ResponseHeader,
@@ -17,11 +17,12 @@ import {
   WatchResponse as WatchResponseCodec,
 } from "../store/wire/messages.ts";
 import type { Init } from "../store/wire/protobuf.ts";
-import { kvErrorOfStatus } from "../store/wire/status.ts";
+import { kvErrorOfCancelReason, kvErrorOfStatus } from "../store/wire/status.ts";
 import { pauseBefore } from "./backoff.ts";
 import type { Connections } from "./connections.ts";
 import type { CallEnd, GrpcCall } from "./grpc-call.ts";
 import type { GrpcConnection } from "./grpc-connection.ts";
+import { type Login, loginsMax, needsLogin } from "./login.ts";
 import { metadataOf } from "./metadata.ts";
 import { WatchCursor } from "./watch-cursor.ts";
 
@@ -36,6 +37,10 @@ export class RemoteWatch implements WatchStream {
   readonly #requiresLeader: boolean;
   readonly #connections: Connections;
   readonly #clock: Clock;
+  readonly #login: Login | undefined;
+  /** The token of the present stream, and whether a server has rejected it. */
+  #token: string | undefined;
+  #isTokenRejected = false;
   readonly #closed = new AbortController();
   /** Created watchers, by the caller's id. */
   readonly #live = new Map<number, WatchCursor>();
@@ -52,7 +57,7 @@ export class RemoteWatch implements WatchStream {
 
   constructor(
     options: { sink: WatchSink; caller: Caller | undefined; onEnd: () => void },
-    modules: { connections: Connections; clock: Clock },
+    modules: { connections: Connections; clock: Clock; login?: Login | undefined },
   ) {
     this.#sink = options.sink;
     this.#onEnd = options.onEnd;
@@ -60,6 +65,7 @@ export class RemoteWatch implements WatchStream {
     this.#requiresLeader = options.caller?.requiresLeader ?? false;
     this.#connections = modules.connections;
     this.#clock = modules.clock;
+    this.#login = modules.login;
   }
 
   create(request: Init<WatchCreateRequest>): void {
@@ -128,22 +134,56 @@ export class RemoteWatch implements WatchStream {
     const { signal } = this.#closed;
     while (!signal.aborted) {
       await pauseBefore(this.#attempts++, this.#connections.count, this.#clock, signal);
+      if (this.#isTokenRejected && !(await this.#renewToken())) continue;
       const connection = await this.#connections.get().catch(() => null);
       if (signal.aborted) return;
       if (connection && this.#start(connection)) return;
     }
   }
 
+  /** False if the login failed. Rejected credentials close the watch. */
+  async #renewToken(): Promise<boolean> {
+    try {
+      await this.#login?.renew(this.#token);
+      this.#isTokenRejected = false;
+    } catch (error) {
+      if (!(error instanceof KvError)) throw error;
+      if (error.code.startsWith("auth.") && !this.#closed.signal.aborted) {
+        this.close();
+        this.#sink.closed(error);
+      }
+    }
+    return !this.#isTokenRejected;
+  }
+
+  /** If a new token may undo this cancellation, opens the stream again with one and returns true. */
+  #reopenWithNewToken(cursor: WatchCursor, { canceled, cancel_reason }: WatchResponse): boolean {
+    if (!this.#login || !canceled || cursor.logins >= loginsMax) return false;
+    const error = kvErrorOfCancelReason(cancel_reason);
+    // etcd 3.4 reports an unknown token as a lack of permission.
+    const wasPermitted = cursor.announced && error.code === "auth.permission-denied";
+    if (!needsLogin(error) && !wasPermitted) return false;
+    cursor.logins++;
+    this.#isTokenRejected = true;
+    const call = this.#call;
+    this.#call = null;
+    call?.cancel();
+    this.#open();
+    return true;
+  }
+
   /** Opens the stream and everything on it. False when the connection went away meanwhile. */
   #start(connection: GrpcConnection): boolean {
     let lost = false;
-    // Each time anew: a caller who stays for long has another token by now.
-    const metadata = { ...metadataOf(this.#caller), ...everyWatch };
+    this.#token = this.#login?.token;
+    const metadata = { ...metadataOf(this.#caller, this.#token), ...everyWatch };
     const call = connection.stream("/etcdserverpb.Watch/Watch", metadata, {
-      message: (bytes) => this.#receive(WatchResponseCodec.decode(bytes)),
+      message: (bytes) => {
+        if (call === this.#call) this.#receive(WatchResponseCodec.decode(bytes));
+      },
       ended: (end) => {
         lost = true;
-        if (call) this.#ended(end, connection);
+        if (call && call === this.#call) this.#ended(end, connection);
       },
     });
     if (call === null || lost) return false;
@@ -206,7 +246,7 @@ export class RemoteWatch implements WatchStream {
     }
     const watchId = response.watch_id - 1;
     const cursor = this.#live.get(watchId);
-    if (!cursor) return;
+    if (!cursor || this.#reopenWithNewToken(cursor, response)) return;
     if (response.canceled) {
       this.#live.delete(watchId);
       this.#deliver({ ...response, watch_id: watchId });
@@ -217,8 +257,9 @@ export class RemoteWatch implements WatchStream {
   }
 
   #created(response: WatchResponse): void {
-    const cursor = this.#creating.shift();
-    if (!cursor) return;
+    const [cursor] = this.#creating;
+    if (!cursor || this.#reopenWithNewToken(cursor, response)) return;
+    this.#creating.shift();
     const { watchId, announced } = cursor;
     if (response.canceled) {
       if (!announced && watchId === this.#nextId - 1) this.#nextId = watchId; // a refused create uses no id

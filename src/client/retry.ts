@@ -6,7 +6,7 @@
 import { GrpcCode } from "../store/wire/grpc-code.ts";
 import type { TxnRequest } from "../store/wire/messages.ts";
 import type { Init } from "../store/wire/protobuf.ts";
-import { serverBehind, statusTable } from "../store/wire/status.ts";
+import { serverBehind, serverCatchingUp, statusTable } from "../store/wire/status.ts";
 import type { CallEnd } from "./grpc-call.ts";
 
 /** `long`: treated as a write, and the server may take any time for it. */
@@ -14,7 +14,9 @@ export type CallKind = "read" | "write" | "long";
 
 /** True if a server that is behind, or a learner, has rejected the request without running it. */
 export function isForAnotherServer({ status }: CallEnd): boolean {
-  return status.message === serverBehind || status.message === statusTable["kv.learner-unsupported"].text;
+  return [serverBehind, serverCatchingUp, statusTable["kv.learner-unsupported"].text].includes(
+    status.message,
+  );
 }
 
 /** Whether the call that ended so may be sent again. */

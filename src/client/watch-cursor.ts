@@ -21,6 +21,8 @@ export class WatchCursor {
   announced = false;
   /** Whether the caller has asked to cancel. */
   canceling = false;
+  /** Logins that it has caused since a server last accepted it. */
+  logins = 0;
 
   constructor(watchId: number, request: Init<WatchCreateRequest>) {
     this.watchId = watchId;
@@ -37,6 +39,7 @@ export class WatchCursor {
   /** Notes that the server has created the watcher at `revision`: without a start revision, events begin after it. */
   created(revision: number): void {
     this.announced = true;
+    this.logins = 0;
     if (this.#next === 0) this.#next = revision + 1;
   }
 

@@ -7,9 +7,8 @@ import {
   type WatchResponse,
   type WatchStream,
 } from "../../../store/kv.ts";
-import { GrpcCode } from "../../../store/wire/grpc-code.ts";
 import type { WatchCreateRequest } from "../../../store/wire/messages.ts";
-import { kvErrorOfStatus } from "../../../store/wire/status.ts";
+import { kvErrorOfCancelReason } from "../../../store/wire/status.ts";
 
 /**
  * The responses with events of one stream with these watchers. Ends only by an error, or by the iteration being given up:
@@ -73,9 +72,6 @@ export async function* watchResponses(
   }
 }
 
-/** Why a watcher was canceled, from the text of a whole gRPC error (etcd.md 5.4). */
 function refusal({ compact_revision, cancel_reason }: WatchResponse): KvError {
-  if (compact_revision > 0) return new KvError("kv.compacted");
-  const [, described] = /desc = (.*)$/s.exec(cancel_reason) ?? [];
-  return kvErrorOfStatus({ code: GrpcCode.UNKNOWN, message: described ?? cancel_reason });
+  return compact_revision > 0 ? new KvError("kv.compacted") : kvErrorOfCancelReason(cancel_reason);
 }

@@ -14,9 +14,9 @@ export const exitCode = {
 export type ExitCode = (typeof exitCode)[keyof typeof exitCode];
 
 /** Printed as `Error: MESSAGE`; the program ends with `exit`. */
-export class CtlError extends AgentError<{ readonly code: "etcdctl.exit"; readonly exit: ExitCode }> {
+export class CtlError extends AgentError<{ readonly code: "etcdctl.exit"; readonly exit: number }> {
   override readonly name = "CtlError";
-  constructor(exit: ExitCode, message: string, options?: { cause?: unknown }) {
+  constructor(exit: number, message: string, options?: { cause?: unknown }) {
     super(message, { code: "etcdctl.exit", exit }, options);
   }
 }

@@ -4,7 +4,7 @@ import { KvError } from "../../../store/errors.ts";
 import { grpcCodeName } from "../../../store/wire/grpc-code.ts";
 import { behindAdvice, serverBehind, statusOfKvError } from "../../../store/wire/status.ts";
 import type { Terminal } from "../../terminal.ts";
-import { exitCode } from "./exit.ts";
+import { CtlError, exitCode } from "./exit.ts";
 
 /** Whether nobody answered: the client gave up, not the server. */
 export function isSilence(error: KvError): boolean {
@@ -32,6 +32,13 @@ export function explain(error: KvError, terminal: Terminal): number {
   sayWhy(error, terminal);
   terminal.complain(`Error: ${refusalOf(error)}`);
   return exitCode.failed;
+}
+
+/** A failed login, and a failed read or renewal of a lease, have an exit code of their own. */
+export function asBadConnection(error: unknown, terminal: Terminal): unknown {
+  if (!(error instanceof KvError)) return error;
+  sayWhy(error, terminal);
+  return new CtlError(exitCode.badConnection, refusalOf(error), { cause: error });
 }
 
 /** The innermost reason that is a sentence. */

@@ -14,21 +14,28 @@ const signalNames: Readonly<Partial<Record<NodeJS.Signals, string>>> = {
   SIGTERM: "terminated",
 };
 
-/** Null when it ended well, else what went wrong, in Go's words. */
+export interface ProgramFailure {
+  /** In Go's words. */
+  readonly message: string;
+  /** The program's exit code; 255 if a signal ended it, and 1 if it did not start. */
+  readonly exit: number;
+}
+
+/** Null if the program succeeded. */
 export function runProgram(
   [program, ...words]: readonly [string, ...string[]],
   environment: Readonly<Record<string, string | undefined>>,
-): Promise<string | null> {
-  return new Promise<string | null>((resolve) => {
+): Promise<ProgramFailure | null> {
+  return new Promise<ProgramFailure | null>((resolve) => {
     const child = spawn(program, words, { stdio: ["ignore", "inherit", "inherit"], env: environment });
-    child.once("error", (error) => resolve(startProblem(program, error)));
+    child.once("error", (error) => resolve({ message: startProblem(program, error), exit: 1 }));
     child.once("exit", (code, killed) => {
       if (code === 0) resolve(null);
-      else if (killed !== null) resolve(`signal: ${signalNames[killed] ?? killed}`);
-      else resolve(`exit status ${code}`);
+      else if (killed !== null) resolve({ message: `signal: ${signalNames[killed] ?? killed}`, exit: 255 });
+      else resolve({ message: `exit status ${code}`, exit: code ?? 1 });
     });
     // Node throws for a variable that is too long or holds a NUL, which a stored value can do.
-  }).catch((error: Error) => startProblem(program, error));
+  }).catch((error: Error) => ({ message: startProblem(program, error), exit: 1 }));
 }
 
 function startProblem(program: string, error: Error): string {

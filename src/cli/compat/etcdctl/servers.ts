@@ -8,18 +8,16 @@ import { RemoteKv } from "../../../client/remote-kv.ts";
 import { systemClock } from "../../../host/clock.ts";
 import { clientTlsOptions, TlsFileError } from "../../../host/tls/client-tls.ts";
 import type { AdminRequest, AdminResponse, AdminRpc } from "../../../store/admin.ts";
-import { type CallOptions, KvError } from "../../../store/kv.ts";
+import type { CallOptions } from "../../../store/kv.ts";
 import { type CommandTls, commandTls } from "../../context/client-tls.ts";
 import { readCredentials } from "../../context/credentials-file.ts";
 import type { Call } from "./command.ts";
 import { badArguments, CtlError, exitCode } from "./exit.ts";
-import { type Identity, identify } from "./identity.ts";
-import { refusalOf, sayWhy } from "./refusal.ts";
+import { asBadConnection } from "./refusal.ts";
 
 /** What a handler works with. */
 export interface Servers {
   readonly kv: RemoteKv;
-  /** On whose behalf; for every call. */
   readonly options: CallOptions;
 }
 
@@ -41,7 +39,11 @@ export interface User {
   readonly password: string;
 }
 
-type Waiting = { readonly patient?: boolean };
+interface Waiting {
+  readonly patient?: boolean;
+  /** Requests have no timeout: the command runs until it is stopped, and outlasts an outage of the servers. */
+  readonly endless?: boolean;
+}
 
 /** Commands that write a whole transaction or wait for a lease are not cut off while a server is busy with them. */
 const patientMs = 30_000;
@@ -78,9 +80,9 @@ export async function withTarget<Result>(
   { given, terminal }: Call,
   target: Target,
   work: (servers: Servers) => Promise<Result>,
-  { patient }: Waiting = {},
+  { patient, endless }: Waiting = {},
 ): Promise<Result> {
-  const timeoutMs = given.ms("command-timeout");
+  const timeoutMs = Math.max(given.ms("command-timeout"), patient ? patientMs : Number.NEGATIVE_INFINITY);
   const endpoints = usableEndpoints(target, (line) => terminal.complain(line));
   const reachable = await target.tls.options.dialer?.reachable(endpoints).catch((cause: unknown) => {
     throw new CtlError(exitCode.failed, messageOf(cause), { cause });
@@ -88,25 +90,23 @@ export async function withTarget<Result>(
   const kv = remote({
     endpoints: reachable ?? endpoints,
     tls: () => target.tls.options,
-    requestTimeoutMs: patient ? Math.max(timeoutMs, patientMs) : timeoutMs,
+    requestTimeoutMs: endless ? Number.POSITIVE_INFINITY : timeoutMs,
+    credentials: target.user ?? undefined,
+    loginTimeoutMs: timeoutMs,
     connectTimeoutMs: Math.max(given.ms("dial-timeout"), 0) || patientMs,
     keepAlive: {
       everyMs: Math.max(given.ms("keepalive-time"), keepAliveMinMs),
       timeoutMs: Math.max(given.ms("keepalive-timeout"), 0) || patientMs,
     },
   });
-  let identity: Identity | undefined;
   try {
-    const { user } = target;
-    if (user !== null)
-      identity = await identify(user.name, () => login(kv, user)).catch((error: unknown) => {
-        if (!(error instanceof KvError)) throw error;
-        sayWhy(error, terminal);
-        throw new CtlError(exitCode.badConnection, refusalOf(error), { cause: error });
-      });
-    return await work({ kv, options: identity?.options ?? {} });
+    await kv.logIn().catch((error: unknown) => {
+      throw asBadConnection(error, terminal);
+    });
+    if (endless && !(await kv.canConnect()))
+      terminal.complain(`warning: cannot connect to ${endpoints.join(", ")}; retrying`);
+    return await work({ kv, options: {} });
   } finally {
-    identity?.end();
     kv.close();
   }
 }
@@ -139,16 +139,6 @@ function remote(options: ConstructorParameters<typeof RemoteKv>[0]): RemoteKv {
     return new RemoteKv(options, { clock: systemClock, logger: silent });
   } catch (error) {
     throw new CtlError(exitCode.failed, messageOf(error), { cause: error });
-  }
-}
-
-/** The token; null while auth is off. */
-async function login(kv: RemoteKv, user: User): Promise<string | null> {
-  try {
-    return (await kv.call("Authenticate", user)).token;
-  } catch (error) {
-    if (error instanceof KvError && error.code === "auth.not-enabled") return null;
-    throw error;
   }
 }
 

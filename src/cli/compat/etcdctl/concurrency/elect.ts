@@ -19,10 +19,13 @@ export const handleElect: Handler = async (call) => {
     throw badArguments("elect takes one election name argument and an optional proposal argument");
   if (proposal === undefined && !listens) throw badArguments("no proposal argument but -l not set");
   if (proposal !== undefined && listens) throw badArguments("proposal given but -l is set");
-  await withServers(call, (servers) =>
-    proposal === undefined
-      ? follow(call, servers, bytesOf(name))
-      : campaign(call, servers, { name: bytesOf(name), value: bytesOf(proposal) }),
+  await withServers(
+    call,
+    (servers) =>
+      proposal === undefined
+        ? follow(call, servers, bytesOf(name))
+        : campaign(call, servers, { name: bytesOf(name), value: bytesOf(proposal) }),
+    { endless: true },
   );
 };
 
@@ -32,9 +35,9 @@ function campaign(
   { name, value }: { name: Uint8Array; value: Uint8Array },
 ): Promise<void> {
   return withSession(servers, ttlSeconds, async ({ kv, options, lease, over, whileOpen }) => {
-    const { place, first } = await enter(kv, { name, lease, value }, options);
-    if (!first) await untilFirst(kv, place, whileOpen);
-    await show(call, "get", await kv.range({ key: place.key }, options));
+    const { place, first } = await whileOpen(enter(kv, { name, lease, value }, options));
+    if (!first) await whileOpen(untilFirst(kv, place, options));
+    await show(call, "get", await whileOpen(kv.range({ key: place.key }, options)));
     if ((await over) === "expired") throw new CtlError(exitCode.failed, "elect: session expired");
   });
 }

@@ -13,8 +13,11 @@ export const handleLock: Handler = async (call) => {
   if (name === undefined)
     throw badArguments("lock takes a lock name argument and an optional command to execute");
   const ttl = call.given.whole("ttl");
-  await withServers(call, (servers) =>
-    withSession(servers, ttl > 0 ? ttl : 60, (session) => hold(call, session, bytesOf(name), program)),
+  await withServers(
+    call,
+    (servers) =>
+      withSession(servers, ttl > 0 ? ttl : 60, (session) => hold(call, session, bytesOf(name), program)),
+    { endless: true },
   );
 };
 
@@ -25,8 +28,10 @@ async function hold(
   program: readonly string[],
 ): Promise<void> {
   const { kv, options, lease, over, whileOpen } = session;
-  const { place, header, first } = await enter(kv, { name, lease, value: Buffer.alloc(0) }, options);
-  const held = first ? header : await untilFirst(kv, place, whileOpen);
+  const { place, header, first } = await whileOpen(
+    enter(kv, { name, lease, value: Buffer.alloc(0) }, options),
+  );
+  const held = first ? header : await whileOpen(untilFirst(kv, place, options));
   const [command, ...words] = program;
   if (command !== undefined) {
     const failure = await runProgram([command, ...words], {
@@ -34,10 +39,10 @@ async function hold(
       ETCD_LOCK_KEY: wordOf(place.key),
       ETCD_LOCK_REV: String(held?.revision ?? 0),
     });
-    if (failure !== null) throw new CtlError(exitCode.failed, failure);
+    if (failure !== null) throw new CtlError(failure.exit, failure.message);
     return;
   }
-  const found = await kv.range({ key: place.key }, options);
+  const found = await whileOpen(kv.range({ key: place.key }, options));
   if (found.kvs.length === 0) throw new CtlError(exitCode.failed, "lock lost on init");
   await show(call, "get", found);
   if ((await over) === "expired") throw new CtlError(exitCode.failed, "session expired");

@@ -30,12 +30,12 @@ export const watchHandler =
 /** Prints until the server ends it. Throws CtlError `interrupted` then, `failed` when a program does. `opened` gets the stream. */
 async function follow(
   call: Call,
-  { kv, options }: Servers,
+  { kv }: Servers,
   { request, program }: WatchWords,
   opened?: (stream: WatchStream) => void,
 ): Promise<never> {
   // A member without a leader hears of nothing: better to be told, and to go to another one.
-  const caller = { user: null, authRevision: 0, ...options.caller, requiresLeader: true };
+  const caller = { user: null, authRevision: 0, requiresLeader: true };
   try {
     for await (const response of watchResponses(kv, [request], { caller }, opened)) {
       if (response.created && !response.canceled) continue;
@@ -75,7 +75,9 @@ async function runFor(
       ETCD_WATCH_VALUE: quoted(kv?.value ?? ""),
     });
     if (failure !== null) {
-      call.terminal.complain(`command [${program.map((each) => quoted(each)).join(" ")}] error (${failure})`);
+      call.terminal.complain(
+        `command [${program.map((each) => quoted(each)).join(" ")}] error (${failure.message})`,
+      );
       throw new Told(exitCode.failed);
     }
   }

@@ -50,8 +50,10 @@ export const handleMakeMirror: Handler = async (call) => {
     copied += keys;
   };
   try {
-    return await withServers(call, (from) =>
-      withTarget(call, target, (to) => mirror(from, to, plan, count), { patient: true }),
+    return await withServers(
+      call,
+      (from) => withTarget(call, target, (to) => mirror(from, to, plan, count), { endless: true }),
+      { endless: true },
     );
   } finally {
     clearInterval(report);

@@ -35,6 +35,6 @@ async function execWatch(call: Call, { key, program }: Words): Promise<void> {
       ETCD_WATCH_VALUE: node.value ?? "",
     });
     // How the program ends is its own affair; that it does not begin is ours.
-    if (failure !== null && !/^(exit status|signal)/.test(failure)) throw plain(failure);
+    if (failure !== null && !/^(exit status|signal)/.test(failure.message)) throw plain(failure.message);
   }
 }
