@@ -54,8 +54,9 @@ for (const [what, flags, count, bytes, snapshot] of [
     const cluster = await started(t, flags);
     const { away, up } = await oneAway(cluster);
     await write(up, count, bytes, "missed");
-    const cut = cluster.agents.some((agent) => agent !== away && agent.said.includes("compacted Raft log"));
-    t.ok(cut, "the log was cut meanwhile");
+    await until("the other members have compacted their logs", () =>
+      cluster.agents.every((agent) => agent === away || agent.said.includes("compacted Raft log")),
+    );
     await away.start();
     await same(t, away, up);
     t.equal(away.said.includes("snapshot installed"), snapshot);

@@ -45,7 +45,7 @@ interface Waiting {
   readonly endless?: boolean;
 }
 
-/** Commands that write a whole transaction or wait for a lease are not cut off while a server is busy with them. */
+/** The default timeout of commands that can keep a server busy for long. */
 const patientMs = 30_000;
 
 /** Etcd answers pings that come closer together with an end of the connection (etcd.md 1). */
@@ -82,7 +82,7 @@ export async function withTarget<Result>(
   work: (servers: Servers) => Promise<Result>,
   { patient, endless }: Waiting = {},
 ): Promise<Result> {
-  const timeoutMs = Math.max(given.ms("command-timeout"), patient ? patientMs : Number.NEGATIVE_INFINITY);
+  const timeoutMs = patient && !given.has("command-timeout") ? patientMs : given.ms("command-timeout");
   const endpoints = usableEndpoints(target, (line) => terminal.complain(line));
   const reachable = await target.tls.options.dialer?.reachable(endpoints).catch((cause: unknown) => {
     throw new CtlError(exitCode.failed, messageOf(cause), { cause });
