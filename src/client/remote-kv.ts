@@ -43,7 +43,7 @@ export interface RemoteKvOptions extends ConnectionsOptions {
    */
   readonly requestTimeoutMs: number;
   /** The user of all calls and watches. The client logs in whenever a server asks for a token or rejects the current one. */
-  readonly credentials?: Credentials | undefined;
+  readonly credentials?: Credentials | { readonly token: string } | undefined;
   /** Replaces `requestTimeoutMs` for a login. */
   readonly loginTimeoutMs?: number;
 }
@@ -105,7 +105,9 @@ export class RemoteKv implements KvClient, AdminClient {
     const { credentials, loginTimeoutMs = options.requestTimeoutMs } = options;
     if (credentials) {
       const calls = new Calls({ requestTimeoutMs: loginTimeoutMs }, shared);
-      this.#login = new Login(() => authenticate(calls, credentials));
+      this.#login = new Login(async () =>
+        "token" in credentials ? credentials.token : authenticate(calls, credentials),
+      );
     }
     this.#calls = new Calls(options, { ...shared, login: this.#login });
   }

@@ -4,6 +4,7 @@ import { silent } from "../../src/base/ports.ts";
 import { RemoteKv, type RemoteKvOptions } from "../../src/client/remote-kv.ts";
 import { systemClock } from "../../src/host/clock.ts";
 import { serverCatchingUp } from "../../src/store/wire/status.ts";
+import { callOurs } from "../compat/our-etcdctl.ts";
 import { startCluster, type TestAgent } from "../support/agents.ts";
 import { until } from "../support/until.ts";
 import { fast, loose, serverOf } from "./membership-support.ts";
@@ -47,6 +48,11 @@ test("a watch and later calls log in again after a restart", async (t) => {
   await writer.put({ key, value: Buffer.from("after") });
   await until("the second event arrives", () => seen.length > 1);
   t.strictSame(seen, ["before", "after"]);
+  const { token } = await writer.call("Authenticate", credentials);
+  const get = async (...flags: string[]): Promise<number> =>
+    (await callOurs([`--endpoints=${agent.endpoint}`, "--command-timeout=1m", ...flags, "get", "key"]))
+      .exitCode;
+  t.strictSame([await get("--auth-jwt-token", token), await get("--auth-jwt-token", "bad")], [0, 1]);
   await t.rejects(intruder.range({ key }), { code: "auth.failed" });
 });
 

@@ -10,7 +10,7 @@ import { compaction, txn, watch } from "./kv/index.ts";
 import { del, get, put } from "./kv/single-requests.ts";
 import { lease } from "./lease/index.ts";
 import { makeMirror } from "./mirror/index.ts";
-import { completion, help, migrate, version } from "./program/index.ts";
+import { completion, help, migrate, options, version } from "./program/index.ts";
 import { snapshot } from "./snapshot/index.ts";
 
 export const rootCommand: Group = {
@@ -50,6 +50,7 @@ export const rootCommand: Group = {
     check,
     completion(() => rootCommand),
     version,
+    options(() => rootCommand),
     help,
   ],
 };

@@ -17,6 +17,7 @@ export const globalFlags: readonly Flag[] = [
   yes("hex", "Print keys and values in hexadecimal, as \\x61\\x62"),
   text("user", "User to authenticate as, NAME or NAME:PASSWORD; prompts for a missing password"),
   text("password", "Password of --user"),
+  text("auth-jwt-token", "JSON Web Token to authenticate with, instead of --user"),
   text("cacert", "Path to the CA bundle that verifies the servers' certificates"),
   text("cert", "Path to the client certificate"),
   text("key", "Path to the private key of --cert"),
@@ -86,7 +87,7 @@ export function settingsOf(parsed: Parsed): string[] {
   return globalFlags
     .map(({ name, initial }): [string, string] => [name, parsed.values.get(name) ?? initial])
     .map(([name, value]) => {
-      if (name === "password" && value !== "") return [name, "(hidden)"];
+      if ((name === "password" || name === "auth-jwt-token") && value !== "") return [name, "(hidden)"];
       return [name, name === "user" ? value.replace(/:.*/s, ":(hidden)") : value];
     })
     .map(([name, value]) => `${variableOf(name!)}=${value}`)

@@ -25,7 +25,7 @@ export interface Servers {
 export interface Target {
   readonly endpoints: readonly string[];
   readonly tls: Tls;
-  readonly user: User | null;
+  readonly user: User | { readonly token: string } | null;
 }
 
 export interface Tls {
@@ -189,7 +189,14 @@ export function tlsFrom(
   }
 }
 
-async function userOf({ given, terminal }: Call): Promise<User | null> {
+async function userOf({ given, terminal }: Call): Promise<Target["user"]> {
+  const token = given.text("auth-jwt-token");
+  if (token !== "" && given.text("user") !== "")
+    throw new CtlError(
+      exitCode.badConnection,
+      "--user and --auth-jwt-token cannot be set at the same time, choose one",
+    );
+  if (token !== "") return { token };
   return userFrom(given.text("user"), given.text("password"), () => askPassword(terminal, "Password: "));
 }
 

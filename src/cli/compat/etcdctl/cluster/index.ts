@@ -46,6 +46,13 @@ export const member: Group = {
     {
       name: "list",
       summary: "List the members",
+      flags: [
+        text(
+          "consistency",
+          "Read consistency: l (linearizable) or s (serializable, works without a quorum)",
+          "s",
+        ),
+      ],
       examples: [
         ["member list", "Print ID, status, name, peer URLs, client URLs and is learner, separated by commas"],
       ],

@@ -5,13 +5,15 @@ import type { Call, Handler } from "../command.ts";
 import { badArguments, CtlError, exitCode } from "../exit.ts";
 import type { Given } from "../given.ts";
 import { parseId } from "../ids.ts";
+import { isSerializable } from "../kv/requests.ts";
 import { doubleQuoted } from "../print/pieces.ts";
 import { show } from "../print/show.ts";
 import { send, withServers } from "../servers.ts";
 
 /** `etcdctl member list`: what the asked server knows, also when there is no leader. */
 export const handleMemberList: Handler = async (call) => {
-  await show(call, "members", await withServers(call, ({ kv, options }) => kv.memberList({}, options)));
+  const request = { linearizable: !isSerializable(call.given) };
+  await show(call, "members", await withServers(call, ({ kv, options }) => kv.memberList(request, options)));
 };
 
 /** `etcdctl member add`: the new member, and the settings that it has to be started with. */

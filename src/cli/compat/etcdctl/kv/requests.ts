@@ -54,9 +54,7 @@ const targets: Readonly<Record<string, number>> = {
 
 export function getRequest(given: Given): Init<RangeRequest> {
   const interval = intervalOf(given, "get");
-  const consistency = given.text("consistency");
-  if (!["l", "s"].includes(consistency))
-    throw new CtlError(exitCode.unsupported, `unknown consistency flag "${consistency}"`);
+  const serializable = isSerializable(given);
   const [order, target] = [given.text("order"), given.text("sort-by")];
   const sort_order = orders[order.toUpperCase()];
   if (sort_order === undefined) throw new CtlError(exitCode.unsupported, `bad sort order ${order}`);
@@ -72,7 +70,7 @@ export function getRequest(given: Given): Init<RangeRequest> {
     max_mod_revision: given.whole("max-mod-rev"),
     sort_order,
     sort_target,
-    serializable: consistency === "s",
+    serializable,
     keys_only: given.yes("keys-only"),
   };
 }
@@ -99,4 +97,12 @@ export async function putRequest(given: Given, input: () => Promise<Uint8Array>)
 
 export function delRequest(given: Given): Init<DeleteRangeRequest> {
   return { ...intervalOf(given, "del"), prev_kv: given.yes("prev-kv") };
+}
+
+/** Reads `--consistency`. Throws CtlError. */
+export function isSerializable(given: Given): boolean {
+  const consistency = given.text("consistency");
+  if (!["l", "s"].includes(consistency))
+    throw new CtlError(exitCode.unsupported, `unknown consistency flag "${consistency}"`);
+  return consistency === "s";
 }

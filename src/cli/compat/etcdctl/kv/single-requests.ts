@@ -20,6 +20,7 @@ export const get: Action = {
     text("order", "Sort order: ASCEND or DESCEND"),
     text("sort-by", "Field to sort by: KEY, VERSION, CREATE, MODIFY or VALUE"),
     text("consistency", "Read consistency: l (linearizable) or s (serializable, may be stale)", "l"),
+    yes("stream", "No effect: the keys are read in one response"),
   ],
   examples: [
     ["get greeting", "Read one key"],

@@ -40,6 +40,17 @@ export const help: Action = {
   },
 };
 
+export const options = (root: () => Group): Action => ({
+  name: "options",
+  isOffline: true,
+  summary: "Show the global options",
+  examples: [["options", "List the commands and the options that all of them accept"]],
+  async load() {
+    const { helpOf } = await import("../help.ts");
+    return async ({ terminal }) => terminal.out(`${helpOf(root(), [])}\n`);
+  },
+});
+
 export const migrate: Action = {
   name: "migrate",
   summary: "Do nothing: the v2 and v3 APIs share one store, so no migration is needed",
