@@ -55,6 +55,11 @@ const targets: Readonly<Record<string, number>> = {
 export function getRequest(given: Given): Init<RangeRequest> {
   const interval = intervalOf(given, "get");
   const serializable = isSerializable(given);
+  for (const kind of ["create", "mod"]) {
+    const max = given.whole(`max-${kind}-rev`);
+    if (max > 0 && given.whole(`min-${kind}-rev`) > max)
+      throw new CtlError(exitCode.unsupported, `--min-${kind}-rev is greater than --max-${kind}-rev`);
+  }
   const [order, target] = [given.text("order"), given.text("sort-by")];
   const sort_order = orders[order.toUpperCase()];
   if (sort_order === undefined) throw new CtlError(exitCode.unsupported, `bad sort order ${order}`);
