@@ -67,6 +67,8 @@ export class OperationRunner {
   readonly #modules: RunnerModules;
   readonly #procedures = new Map<OperationKind, Procedure>();
   readonly #records = new Map<number, Operation>();
+  /** The unfinished ones. Every standby looks for its own several times a second. */
+  #active: readonly Operation[] = [];
   readonly #runs = new Map<number, Run>();
   #lastId = 0;
   /** Lower IDs are those of earlier leaders. */
@@ -105,7 +107,10 @@ export class OperationRunner {
       if (isOperation(value, key)) this.#records.set(id, value);
       else this.#records.delete(id);
     }
-    if (own.length > 0) this.#reconcile();
+    if (own.length > 0) {
+      this.#active = this.all().filter(isActive);
+      this.#reconcile();
+    }
     this.changes.notify();
   }
 
@@ -116,8 +121,7 @@ export class OperationRunner {
 
   /** The unfinished operations of these kinds, oldest first. */
   active<Request, Result>(...kinds: readonly OperationKind[]): Operation<Request, Result>[] {
-    const found = this.all().filter((each) => isActive(each) && kinds.includes(each.kind));
-    return found as Operation<Request, Result>[];
+    return this.#active.filter(({ kind }) => kinds.includes(kind)) as Operation<Request, Result>[];
   }
 
   /** The unfinished operations that hold one of these services. */

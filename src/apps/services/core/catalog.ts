@@ -42,6 +42,7 @@ export class Catalog {
   readonly #opened = new WeakMap<Version, Version>();
   readonly #names = new Set<string>();
   readonly #owners = new Set<string>();
+  readonly #projectOwners = new MultiMap<string>();
   readonly #projects = new MultiMap<string>();
   /** By project, the services with a version in use whose standby is synchronous. */
   readonly #synchronous = new MultiMap<string>();
@@ -65,7 +66,9 @@ export class Catalog {
     for (const key of records) {
       if (key.startsWith(volumeKeyPrefix)) {
         const owner = key.slice(volumeKeyPrefix.length);
-        this.#owners[this.registry.records.has(key) ? "add" : "delete"](owner);
+        const change = this.registry.records.has(key) ? "add" : "delete";
+        this.#owners[change](owner);
+        this.#projectOwners[change](projectOf(owner), owner);
         for (const name of [
           owner,
           ...this.#projects.get(projectOfStandbyOwner(owner) ?? ""),
@@ -229,7 +232,7 @@ export class Catalog {
   }
 
   volumesIn(project: string): Volume[] {
-    return this.allVolumes().filter(({ owner }) => projectOf(owner) === project);
+    return [...this.#projectOwners.get(project)].flatMap((owner) => this.volumes(owner)?.volumes ?? []);
   }
 
   endpoints(service: string): Endpoints | undefined {
