@@ -7,6 +7,7 @@ import { pipeline, type Readable } from "node:stream";
 import { AgentError, errnoOf, messageOf } from "../base/errors.ts";
 import { jsonOrNull } from "../base/json.ts";
 import { startRequest } from "./http-request.ts";
+import type { KeptConnections } from "./kept-connections.ts";
 import type { Dialing } from "./tls/dialing.ts";
 
 /** The token that an agent presents to other agents while etcd's authentication is enabled. */
@@ -43,6 +44,8 @@ export interface AgentRequest {
   readonly bytesMax?: number;
   /** Without a pool, the request has its own connection. */
   readonly pool?: Agent | undefined;
+  /** In place of `pool`. If the host resets the connection, as after a reboot, the request is sent again on one of its own. */
+  readonly kept?: KeptConnections | undefined;
   /** Called when the request's own connection is established. Until then, nothing has been sent. */
   readonly onConnect?: () => void;
 }
@@ -91,11 +94,21 @@ export class StatusError extends AgentError<{ code: "http.status" }> {
 
 /** Resolves with the body of a 2xx response. `origin` is a URL without a path. Rejects with TransportError or StatusError. */
 export function callAgent(origin: string, request: AgentRequest): Promise<string> {
-  return exchange(origin, request, (response) => readText(response, request.bytesMax));
+  const read = (response: IncomingMessage): Promise<string> => readText(response, request.bytesMax);
+  if (!request.kept) return exchange(origin, request, read);
+  return exchange(origin, { ...request, pool: request.kept.poolFor(origin) }, read).catch(
+    (error: unknown) => {
+      if (!(error instanceof TransportError && ["ECONNRESET", "EPIPE"].includes(error.reason))) throw error;
+      return exchange(origin, request, read);
+    },
+  );
 }
 
 /** Like `callAgent`, but resolves when the headers have arrived. The timeout does not apply to the body. */
-export function streamFromAgent(origin: string, request: AgentRequest): Promise<IncomingMessage> {
+export function streamFromAgent(
+  origin: string,
+  request: Omit<AgentRequest, "kept">,
+): Promise<IncomingMessage> {
   return exchange(origin, request, async (response) => response);
 }
 

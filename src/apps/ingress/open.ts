@@ -100,6 +100,7 @@ export function openIngress(context: Context): OpenIngress {
       path: proposed ? `/host-proxy?address=${proposed}` : "/host-proxy",
       tls: address.tls,
       timeoutMs: statusTimeoutMs,
+      kept: context.keptConnections,
     });
   };
   const failingRoutes: OpenIngress["failingRoutes"] = new ExtensionPoint();

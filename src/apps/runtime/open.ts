@@ -10,6 +10,7 @@ import { lazy } from "../../base/lazy.ts";
 import { agentVersion } from "../../base/version.ts";
 import type { AgentConfig } from "../../config/config.ts";
 import type { AgentContext } from "../../context/context.ts";
+import { KeptConnections } from "../../host/kept-connections.ts";
 import { addressForOthers } from "../../host/primary-address.ts";
 import type { OverlayAttacher } from "../../network/shell/cni/attacher.ts";
 import { localUnitsStatus, type UnitsStatusSource, unitsStatus } from "../../status/units.ts";
@@ -86,6 +87,7 @@ interface Opened {
   readonly units: UnitsModule;
   readonly runtime: Runtime;
   readonly directory: Directory;
+  readonly keptConnections: KeptConnections;
   /** A secured cluster uses the addresses that hosts joined with, and never a URL from a worker's report. Rejects with AgentError. */
   hostAddresses(): Promise<(Omit<HostAddress, "url"> & { readonly url: string | undefined })[]>;
 }
@@ -242,10 +244,13 @@ export async function openRuntime(context: Context): Promise<Opened> {
   };
   const directory = new Directory(units.view, { clock, fraction: Math.random() });
   scope.defer(() => directory.close());
+  const keptConnections = new KeptConnections();
+  scope.defer(() => keptConnections.close());
   return {
     units,
     runtime,
     directory,
+    keptConnections,
     async hostAddresses() {
       if (security) return security.hostAddresses();
       const machines = await units.machines({ withLost: true });

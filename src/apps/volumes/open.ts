@@ -136,7 +136,12 @@ async function load(
     const { cluster: leader } = context.services;
     return leader ? hostName(machine, leader) : machine;
   };
-  const calls = new HostCalls({ pass: context.storePass, hosts: context.hostAddresses, nameOf });
+  const calls = new HostCalls({
+    pass: context.storePass,
+    kept: context.keptConnections,
+    hosts: context.hostAddresses,
+    nameOf,
+  });
   const own = new HostVolumes({
     replicas,
     cluster,

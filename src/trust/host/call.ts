@@ -3,6 +3,7 @@ import type { Agent } from "node:http";
 import { errnoOf } from "../../base/errors.ts";
 import { isObject, jsonOrNull } from "../../base/json.ts";
 import { callAgent, StatusError, TransportError } from "../../host/agent-client.ts";
+import type { KeptConnections } from "../../host/kept-connections.ts";
 import type { Dialing } from "../../host/tls/dialing.ts";
 import { httpStatusOf, TrustError } from "../core/errors.ts";
 
@@ -19,6 +20,8 @@ export interface Call {
   readonly timeoutMs: number;
   /** Keeps connections open. */
   readonly pool?: Agent;
+  /** See AgentRequest. */
+  readonly kept?: KeptConnections;
 }
 
 /** Rejects with the TrustError that the host responded with, or with `trust.unavailable`. */

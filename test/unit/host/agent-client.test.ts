@@ -5,6 +5,7 @@ import { PassThrough } from "node:stream";
 import { setTimeout } from "node:timers/promises";
 import { type Test, test } from "tap";
 import { callAgent, type StatusError, streamFromAgent } from "../../../src/host/agent-client.ts";
+import { KeptConnections } from "../../../src/host/kept-connections.ts";
 
 const request = { method: "POST", path: "/", tls: undefined, signal: new AbortController().signal } as const;
 
@@ -85,4 +86,26 @@ test("an error response is decoded, and only known codes are accepted", async (t
   t.equal(error.remoteCode({ "a.busy": 409 }), "a.busy");
   t.equal(error.remoteCode({ "b.busy": 409 }), undefined);
   await t.rejects(callAgent(origin, { ...request, path: "/other" }), { status: 409, body: null });
+});
+
+test("a request on a kept connection is sent again after a reset, but not after a timeout", async (t) => {
+  const ports: (number | undefined)[] = [];
+  const origin = await serve(t, ({ socket, url }, response) => {
+    const isReused = ports.includes(socket.remotePort);
+    ports.push(socket.remotePort);
+    if (url === "/reset" && isReused) socket.resetAndDestroy();
+    else if (url !== "/silent") response.end("ok");
+  });
+  const kept = new KeptConnections();
+  t.teardown(() => kept.close());
+  t.equal(await callAgent(origin, { ...request, kept }), "ok");
+  t.equal(await callAgent(origin, { ...request, kept, path: "/reset" }), "ok");
+  t.same(
+    ports.map((port) => port === ports[0]),
+    [true, true, false],
+  );
+  await t.rejects(callAgent(origin, { ...request, kept, path: "/silent", timeoutMs: 100 }), {
+    isAborted: true,
+  });
+  t.ok(ports.length <= 4);
 });

@@ -10,6 +10,7 @@ import {
   StatusError,
   TransportError,
 } from "../../../host/agent-client.ts";
+import type { KeptConnections } from "../../../host/kept-connections.ts";
 import type { Catalog } from "../../services/core/catalog.ts";
 import { ServiceError } from "../../spec/errors.ts";
 import { type HostResponse, readHostReport, usageOf } from "../core/cluster.ts";
@@ -36,6 +37,7 @@ export interface ClusterUsageModules {
   readonly serverNames: () => readonly string[];
   readonly catalog: () => Catalog;
   readonly pass: PassHolder;
+  readonly kept: KeptConnections;
   readonly clock: Clock;
 }
 
@@ -180,7 +182,8 @@ export class ClusterUsage {
   ): Promise<{ json: unknown } | { problem: string }> {
     if (url === undefined) return { problem: "it has not reported its address" };
     if (!/^https?:\/\//.test(url)) return { problem: "it advertises no http or https client URL" };
-    const request = { method: "GET", path, tls, pass: this.#modules.pass, bytesMax } as const;
+    const { pass, kept } = this.#modules;
+    const request = { method: "GET", path, tls, pass, kept, bytesMax } as const;
     try {
       return {
         json: JSON.parse(await callAgent(url, { ...request, timeoutMs: timeoutMs.host, signal: deadline })),

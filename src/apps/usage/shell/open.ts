@@ -73,6 +73,7 @@ export function openCollector(context: UsageContext): OpenedUsage {
   const cluster = new ClusterUsage({
     ...{ machineId, own, pass, clock },
     hosts: context.hostAddresses,
+    kept: context.keptConnections,
     serverNames: () => context.server?.store.members.list().map(({ name }) => name) ?? [],
     catalog: () => services.cluster?.catalog ?? new Catalog(units.view.registry),
   });

@@ -1,6 +1,7 @@
 /** Calls the long-running internal routes of other agents. The serving side is host/respond.ts. */
 import type { IncomingMessage } from "node:http";
 import { addAbortSignal } from "node:stream";
+import { unlessAgentError } from "../../../base/errors.ts";
 import { printable } from "../../../base/printable.ts";
 import {
   type AgentHost,
@@ -9,6 +10,7 @@ import {
   streamFromAgent,
   TransportError,
 } from "../../../host/agent-client.ts";
+import type { KeptConnections } from "../../../host/kept-connections.ts";
 import { ServiceError, type ServiceErrorCode, statusOfServiceError, unavailable } from "../../spec/errors.ts";
 import { defaultTiming, FrameWriter, malformed, readFrames, type Timing } from "../host/frames.ts";
 import type { Call } from "../host/respond.ts";
@@ -18,10 +20,26 @@ export interface HostCallsModules {
   /** Names a machine that `hosts` lacks. */
   readonly nameOf?: (machine: string) => string;
   readonly pass: PassHolder;
+  readonly kept: KeptConnections;
   readonly timing?: Timing;
 }
 
+export interface HostCall extends Call {
+  /** The call is frequent, has no input, and may be performed twice. It uses a kept connection. */
+  readonly isRoutine?: boolean;
+}
+
+interface Outgoing {
+  readonly path: string;
+  readonly json: unknown;
+  readonly hasInput: boolean;
+  readonly isRoutine: boolean;
+  readonly signal: AbortSignal;
+}
+
 const messageLengthMax = 500;
+/** A host sends its headers at once. A kept connection that is silent for this long may have died unnoticed, so a new one is tried. */
+const keptSilenceMs = 1000;
 
 export class HostCalls {
   readonly #modules: HostCallsModules;
@@ -36,7 +54,7 @@ export class HostCalls {
    * POSTs `json`, or else the call's input, and adds `machine` to the query. The result is not validated. Rejects with a ServiceError that
    * names the host, with the signal's reason, or with the error of the call's `input` or `write`.
    */
-  async run(machine: string, path: string, json: unknown, call: Call): Promise<unknown> {
+  async run(machine: string, path: string, json: unknown, call: HostCall): Promise<unknown> {
     const host = (await this.#modules.hosts()).find(({ machineId }) => machineId === machine);
     if (!host)
       throw new ServiceError(
@@ -51,6 +69,7 @@ export class HostCalls {
         path: target,
         json,
         hasInput: !!call.input,
+        isRoutine: !!call.isRoutine,
         signal,
       });
       response.on("error", () => {});
@@ -58,7 +77,10 @@ export class HostCalls {
         pump(call.input, upload).catch((error) => upload.signal.aborted || ended.abort(error));
       for await (const frame of readFrames(response, this.#timing)) {
         signal.throwIfAborted();
-        if (frame.type === "result") return frame.value;
+        if (frame.type === "result") {
+          if (call.isRoutine) await endOf(response);
+          return frame.value;
+        }
         if (frame.type === "error") throw remoteError(frame.value);
         if (frame.type === "data") await call.write?.(frame.bytes).catch((error) => ended.abort(error));
         else if (Number.isSafeInteger(frame.value) && (frame.value as number) > 0)
@@ -76,7 +98,7 @@ export class HostCalls {
   /** No input is read before the host has accepted the request, so it can be repeated with a new token. */
   async #connect(
     { url, tls }: AgentHost,
-    { path, json, hasInput, signal }: { path: string; json: unknown; hasInput: boolean; signal: AbortSignal },
+    { path, json, hasInput, isRoutine, signal }: Outgoing,
   ): Promise<{ response: IncomingMessage; upload: FrameWriter | null }> {
     if (url === undefined || !/^https?:\/\//.test(url))
       throw unavailable("it advertises no http or https client URL");
@@ -88,6 +110,13 @@ export class HostCalls {
       timeoutMs: this.#timing.silenceMs,
       signal,
     } as const;
+    if (isRoutine) {
+      const pool = this.#modules.kept.poolFor(url);
+      const kept = { ...request, json, pool, timeoutMs: keptSilenceMs };
+      const response = await unlessAgentError(streamFromAgent(url, kept));
+      if (response) return { response, upload: null };
+      signal.throwIfAborted();
+    }
     for (let attempt = 1; ; attempt++) {
       const upload = hasInput ? new FrameWriter(this.#timing) : null;
       const body = upload ? { stream: addAbortSignal(signal, upload.stream) } : { json };
@@ -102,6 +131,14 @@ export class HostCalls {
       }
     }
   }
+}
+
+/** Only a connection whose response has ended is kept. */
+async function endOf(response: IncomingMessage): Promise<void> {
+  if (response.closed) return;
+  const timer = setTimeout(() => response.destroy(), keptSilenceMs);
+  await new Promise((resolve) => response.once("close", resolve).resume());
+  clearTimeout(timer);
 }
 
 async function pump(input: AsyncIterable<Buffer>, upload: FrameWriter): Promise<void> {

@@ -24,6 +24,8 @@ export interface RemoteHostsModules {
 
 /** Node allows 16 KiB for the request line and all headers. */
 const queryLengthMax = 12_000;
+/** Each round of each standby has these. Performing one again, even late, at most makes the copy seem older than it is. */
+const routineOperations: ReadonlySet<Operation> = new Set(["pool-inspect", "pool-snapshot", "pool-confirm"]);
 
 export class RemoteVolumeHosts implements VolumeHosts {
   readonly #options: { readonly machineId: string; readonly name: string };
@@ -239,7 +241,10 @@ export class RemoteVolumeHosts implements VolumeHosts {
       const response =
         query.length > queryLengthMax
           ? calls.run(machine, path, undefined, { ...call, input: Readable.from([Buffer.from(json)]) })
-          : calls.run(machine, `${path}?request=${query}`, undefined, call);
+          : calls.run(machine, `${path}?request=${query}`, undefined, {
+              ...call,
+              isRoutine: routineOperations.has(name),
+            });
       return checkedResult(name, await response);
     }
     try {

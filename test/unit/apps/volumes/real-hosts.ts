@@ -16,6 +16,7 @@ import { Peers } from "../../../../src/apps/volumes/standby/channel/peers.ts";
 import { silent } from "../../../../src/base/ports.ts";
 import { systemClock } from "../../../../src/host/clock.ts";
 import { Commands } from "../../../../src/host/command/commands.ts";
+import { KeptConnections } from "../../../../src/host/kept-connections.ts";
 
 export const skip =
   spawnSync("unshare", ["--mount", "--pid", "--fork", "sh", "-c", "tar --version | grep GNU && python3 -V"])
@@ -65,7 +66,9 @@ export async function realHosts(t: Test, { servers = [], aheadMs = 60_000, pause
       },
     );
     const pass = { header: () => undefined, renew: async () => false };
-    const calls = new HostCalls({ hosts: async () => addresses, pass, timing });
+    const kept = new KeptConnections();
+    t.teardown(() => kept.close());
+    const calls = new HostCalls({ hosts: async () => addresses, pass, kept, timing });
     const hosts = new RemoteVolumeHosts(
       { name, machineId: name },
       { own, calls, servers: async () => servers },

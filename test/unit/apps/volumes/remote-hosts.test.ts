@@ -1,6 +1,7 @@
 import { once } from "node:events";
 import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { createServer } from "node:http";
+import { connect, createServer as createTcpServer, type Socket } from "node:net";
 import { PassThrough, Readable } from "node:stream";
 import { buffer } from "node:stream/consumers";
 import { gzipSync } from "node:zlib";
@@ -192,4 +193,45 @@ test("a host path that cannot be read does not count as empty", { skip }, async 
   for (const name of ["disk", "missing", "full/file/below"]) t.equal(await hasFiles(name), false, name);
   for (const name of ["full", "full/file"]) t.equal(await hasFiles(name), true, name);
   await t.rejects(hasFiles("loop"), /ELOOP/);
+});
+
+test("the calls of a round share a connection, and replace one that has died unnoticed", {
+  skip,
+}, async (t) => {
+  const { addresses, leader } = await realHosts(t);
+  const host = addresses.find(({ name }) => name === "a");
+  const port = Number(new URL(host.url).port);
+  const links: { client: Socket; agent: Socket }[] = [];
+  const proxy = createTcpServer((client) => {
+    const agent = connect(port, "127.0.0.1").on("error", () => {});
+    client
+      .on("error", () => {})
+      .pipe(agent)
+      .pipe(client);
+    links.push({ client, agent });
+  }).listen(0, "127.0.0.1");
+  await once(proxy, "listening");
+  t.teardown(() => {
+    for (const { client } of links) client.destroy();
+    proxy.close();
+  });
+  host.url = `http://127.0.0.1:${proxy.address().port}`;
+  const inspect = async (): Promise<number> =>
+    (await leader.hosts.pool("a", "pool-inspect", { project: "shop" }, signal)).sizeBytes;
+
+  for (let call = 0; call < 3; call++) await inspect();
+  t.equal(links.length, 1);
+
+  const faults: Record<string, (client: Socket) => void> = {
+    "a reboot": (client) => client.once("data", () => client.resetAndDestroy()).resume(),
+    "a firewall that has forgotten it": (client) => client.resume(),
+  };
+  for (const [name, fault] of Object.entries(faults)) {
+    await inspect();
+    const { client, agent } = links.at(-1)!;
+    const before = links.length;
+    fault(client.unpipe(agent));
+    t.equal(await inspect(), 0, name);
+    t.equal(links.length, before + 1);
+  }
 });
