@@ -180,8 +180,12 @@ export async function secureServer(modules: SecuredServerModules): Promise<Secur
     witnesses: () => new Map(witnesses.map(({ name }) => [name, isConnected(name, server) === true])),
     servers: () => hosts.servers(),
     credentials: async () => (await records.state("local")).credentials,
-    hostAddresses: async () =>
-      (await records.state("local")).hosts.map((host) => addressOf(host, modules.tls)),
+    async hostAddresses() {
+      const listed = await records.list("hosts", "local");
+      // `state` rejects on a server that has not received the records yet.
+      const hosts = listed.length > 0 ? listed : (await records.state("local")).hosts;
+      return hosts.map((host) => addressOf(host, modules.tls));
+    },
     async findHost(machineId) {
       const host = (await records.list("hosts", "local")).find((each) => each.machineId === machineId);
       return host ? addressOf(host, modules.tls) : null;
