@@ -89,7 +89,7 @@ export class Peers implements PeerCalls {
       case "round-send":
         return inRound(method, (rounds, checked) => rounds.receive(checked, call));
       case "round-confirm":
-        return inRound(method, (rounds, checked) => rounds.confirm(checked));
+        return inRound(method, async (rounds, checked) => rounds.confirm(checked));
       case "grant":
         return Math.floor(await handlers.grant(checkedPeerRequest(method, request)));
       case "confirm-writes":

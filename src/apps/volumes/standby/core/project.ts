@@ -26,8 +26,10 @@ export function isLost(machine: string, project: string, cluster: Cluster): bool
   const { pairing } = catalog.standby(project) ?? {};
   if (contact === "lost" && (pairing?.revoked === "fast" || fastFailoverObstacle(project, catalog) === null))
     return true;
+  if (isGone(machine, cluster)) return true;
+  if (!cluster.table.storedHost(machine)?.fault) return false;
   const services = standbyServices(project, catalog).map(({ name }) => name);
-  return isGone(machine, cluster) || isEvicted(machine, cluster, { project, services });
+  return isEvicted(machine, cluster, { project, services });
 }
 
 export function isDraining(machine: string, { table }: Cluster): boolean {

@@ -55,7 +55,7 @@ export class DirectRounds {
   async copy({ project, subvolume, key }: RoundRequest, callStandby: CallStandby): Promise<boolean> {
     const { list, source, runFiles } = this.#parts;
     const { pools } = this.#modules.directories;
-    const clock = await runFiles.clockOf(project);
+    const clock = runFiles.clockOf(project);
     if (!clock) throw unavailable(`the leader has not run a round of ${project} on this host yet`);
     await pools.open(project);
     const begun = await callStandby("round-begin", { project, key });
@@ -100,11 +100,11 @@ export class DirectRounds {
 
   async receive(request: PeerRequestOf<"round-send">, call: Call): Promise<void> {
     await this.#parts.target.receiveDirect(request, call);
-    await this.confirm(request);
+    this.confirm(request);
   }
 
-  confirm({ project, snapshot, uptimeMs }: PeerRequestOf<"round-confirm">): Promise<void> {
-    return this.#parts.runFiles.confirm(project, { snapshot, uptimeMs });
+  confirm({ project, snapshot, uptimeMs }: PeerRequestOf<"round-confirm">): void {
+    this.#parts.runFiles.confirm(project, { snapshot, uptimeMs });
   }
 
   #prune(project: string, skewMs: number): void {

@@ -1,8 +1,7 @@
 /** What a host notes about its pools in terms of its uptime. The files outlast a restart of the agent, but not a reboot. */
-import { mkdir, readFile, rename, writeFile } from "node:fs/promises";
+import { mkdirSync, renameSync, writeFileSync } from "node:fs";
 import { uptime } from "node:os";
-import { unlessMissing } from "../../../../base/errors.ts";
-import { SerialQueue } from "../../../../base/serial-queue.ts";
+import { readOrNull } from "../../../../host/read-file.ts";
 
 /** At that uptime of the standby, the primary had nothing newer than the snapshot. */
 export interface Confirmation {
@@ -20,42 +19,40 @@ export function uptimeMs(): number {
   return Math.floor(uptime() * 1000);
 }
 
+/** The directory is in memory, so a synchronous call cannot wait for a disk, and costs less than the thread pool. */
 export class RunFiles {
   readonly #directory: string;
-  readonly #queue = new SerialQueue();
 
   constructor(directory: string) {
     this.#directory = directory;
   }
 
-  async confirmationOf(project: string): Promise<Confirmation | null> {
-    const [snapshot, at] = await this.#read(project);
+  confirmationOf(project: string): Confirmation | null {
+    const [snapshot, at] = this.#read(project);
     return snapshot ? { snapshot, uptimeMs: Number(at) } : null;
   }
 
-  confirm(project: string, { snapshot, uptimeMs }: Confirmation): Promise<void> {
-    return this.#write(project, `${snapshot} ${uptimeMs}`);
+  confirm(project: string, { snapshot, uptimeMs }: Confirmation): void {
+    this.#write(project, `${snapshot} ${uptimeMs}`);
   }
 
-  async clockOf(project: string): Promise<SnapshotClock | null> {
-    const [offset, skew] = await this.#read(`${project}.clock`);
+  clockOf(project: string): SnapshotClock | null {
+    const [offset, skew] = this.#read(`${project}.clock`);
     return offset ? { offsetMs: Number(offset), skewMs: Number(skew) } : null;
   }
 
-  setClock(project: string, { offsetMs, skewMs }: SnapshotClock): Promise<void> {
-    return this.#write(`${project}.clock`, `${offsetMs} ${skewMs}`);
+  setClock(project: string, { offsetMs, skewMs }: SnapshotClock): void {
+    this.#write(`${project}.clock`, `${offsetMs} ${skewMs}`);
   }
 
-  async #read(name: string): Promise<string[]> {
-    return ((await unlessMissing(readFile(`${this.#directory}/${name}`, "utf8"))) ?? "").split(" ");
+  #read(name: string): string[] {
+    return (readOrNull(`${this.#directory}/${name}`) ?? "").split(" ");
   }
 
-  #write(name: string, text: string): Promise<void> {
+  #write(name: string, text: string): void {
     const path = `${this.#directory}/${name}`;
-    return this.#queue.run(async () => {
-      await mkdir(this.#directory, { recursive: true, mode: 0o700 });
-      await writeFile(`${path}.new`, text);
-      await rename(`${path}.new`, path);
-    }, name);
+    mkdirSync(this.#directory, { recursive: true, mode: 0o700 });
+    writeFileSync(`${path}.new`, text);
+    renameSync(`${path}.new`, path);
   }
 }

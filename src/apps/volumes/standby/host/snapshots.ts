@@ -70,7 +70,7 @@ export class Snapshots {
     const path = await pools.open(project);
     await pools.mountLast(project);
     // Read first, because a direct round may confirm a snapshot that is still in the journal.
-    const confirmed = await this.#runFiles.confirmationOf(project);
+    const confirmed = this.#runFiles.confirmationOf(project);
     const failed = await this.target.catchUp(project);
     const snapshots = await this.#list.report(project);
     const newest = newestOf({ snapshots })?.name;
@@ -106,14 +106,14 @@ export class Snapshots {
     const { project, time } = request;
     const pools = this.#pools;
     const { skewMs = 0 } = standbyIn(this.#modules.cluster.registry, project) ?? {};
-    await this.#runFiles.setClock(project, { offsetMs: time - uptimeMs(), skewMs });
+    this.#runFiles.setClock(project, { offsetMs: time - uptimeMs(), skewMs });
     if ((await pools.sizeOf(project)) > 0) await pools.open(project);
     await pools.exclusively(project, () => this.source.take(request));
     return this.inspect(project);
   }
 
   async confirm({ project, ...confirmation }: RequestOf<"pool-confirm">): Promise<PoolReport> {
-    await this.#runFiles.confirm(project, confirmation);
+    this.#runFiles.confirm(project, confirmation);
     return this.inspect(project);
   }
 

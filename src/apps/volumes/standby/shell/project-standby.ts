@@ -63,6 +63,7 @@ export class ProjectStandby {
   readonly #signal: AbortSignal;
   readonly #routine: TaskLoop;
   readonly #contact: TaskLoop;
+  readonly #admitting: TaskLoop;
   readonly #copier: Copier;
   /** By type, the steps that are still due after an attempt. */
   readonly #attempts = new Map<string, { count: number; notBefore: number; problem: string | null }>();
@@ -94,7 +95,7 @@ export class ProjectStandby {
     };
     this.#contact = new TaskLoop({ action, step }, modules);
     this.#routine = new TaskLoop({ action, step: () => this.#maintain() }, modules);
-    new TaskLoop({ action, step: () => this.#admit() }, modules);
+    this.#admitting = new TaskLoop({ action, step: () => this.#admit() }, modules);
     this.#copier = new Copier(project, leader, this.rounds, this.#signal);
   }
 
@@ -117,8 +118,10 @@ export class ProjectStandby {
       : { problem: `${host} is being prepared for the present release`, needsCommand: false };
   }
 
+  /** Call it when a record of the project's services or volumes has changed. */
   wake(): void {
     this.#routine.wake();
+    this.#admitting.wake();
   }
 
   close(): void {
@@ -144,7 +147,12 @@ export class ProjectStandby {
     const waitsFor =
       step?.type === "wait" ? step.problem : step?.type === "failover" ? this.#failureOf("failover") : null;
     if (!isBusy || this.#record?.state !== "waiting") await this.#recordHealth(waitsFor);
-    return watchMs;
+    return this.#untilTick(watchMs);
+  }
+
+  /** The loops of all projects run at the same instants, because waking the process costs more than a step that finds no work. */
+  #untilTick(periodMs: number): number {
+    return periodMs - (this.#leader.modules.clock.now() % periodMs);
   }
 
   #failureOf(type: Change["type"]): string | null {
@@ -164,6 +172,8 @@ export class ProjectStandby {
     const isUp = standby && isSound(standby, this.#project, leader.cluster);
     if (!isUp || key !== this.#admission?.key || !this.#admission.obstacle) this.#unfitSince = undefined;
     else this.#unfitSince ??= leader.cluster.now;
+    // A check that has passed holds until it is due, or until a record changes the key.
+    if (!isDue && this.#admission!.obstacle === null) return this.#admission!.dueAt - leader.cluster.now;
     if (!isUp || !isDue) return watchMs;
     const obstacle = await obstacleToStart(this.#project, standby, leader, this.#signal);
     // A host that has just been lost has a problem of its own.
@@ -247,19 +257,21 @@ export class ProjectStandby {
           this.rounds.growthProblems.get(record.standby ?? ""),
       ),
     };
-    const next = {
-      ...record,
+    const changes = {
       ...health,
       ...texts,
       failover: failoverNow(this.#project, record, this.#leader.cluster),
       isGated: isGatedNow(this.#project, record, this.#leader.cluster),
     };
     const isRecent = now < this.#recordedAt + problemUpdateMs;
-    const essence = (each: StandbyRecord): string =>
-      JSON.stringify(each, (key, value) => (isRecent && Object.hasOwn(texts, key) ? value && true : value));
-    if (essence(record) === essence(next)) return;
+    const isSame = (key: keyof typeof changes): boolean => {
+      if (record[key] === changes[key]) return true;
+      if (isRecent && Object.hasOwn(texts, key)) return Boolean(record[key] && changes[key]);
+      return JSON.stringify(record[key]) === JSON.stringify(changes[key]);
+    };
+    if ((Object.keys(changes) as (keyof typeof changes)[]).every(isSame)) return;
     this.#recordedAt = now;
-    await this.#replace(record, next);
+    await this.#replace(record, { ...record, ...changes });
   }
 
   /** Does nothing if the record has changed since it was read. */
@@ -287,7 +299,7 @@ export class ProjectStandby {
     for (const type of this.#attempts.keys())
       if (!steps.some((step) => step.type === type)) this.#attempts.delete(type);
     const step = steps.find(({ type }) => cluster.now >= (this.#attempts.get(type)?.notBefore ?? 0));
-    if (!step) return routineMs;
+    if (!step) return this.#untilTick(routineMs);
     await this.#attempt(step.type, () => this.#perform(step));
     if (step.type.startsWith("delete") && this.#attempts.get(step.type)?.problem === null)
       this.#attempts.delete(step.type);
