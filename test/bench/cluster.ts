@@ -68,6 +68,10 @@ export class BenchCluster implements AsyncDisposable {
     return `127.0.0.1:${this.#members[i]!.clientPort}`;
   }
 
+  url(i: number): string {
+    return `${this.#subject.tls ? "https" : "http"}://${this.endpoint(i)}`;
+  }
+
   clientPort(i: number): number {
     return this.#members[i]!.clientPort;
   }
@@ -86,7 +90,7 @@ export class BenchCluster implements AsyncDisposable {
     const words = memberWords(this.#subject, {
       name: member.name,
       directory: this.directory(i),
-      clientUrl: urlOf(member.clientPort),
+      clientUrl: this.url(i),
       peerUrl: urlOf(member.peerPort),
       cluster: this.#members.map(({ name, peerPort }) => `${name}=${urlOf(peerPort)}`).join(","),
       more: member.joins ? [...this.#more, "--initial-cluster-state", "existing"] : this.#more,
@@ -103,7 +107,7 @@ export class BenchCluster implements AsyncDisposable {
     });
     await within(async () => {
       if (child.exitCode !== null) throw new Error(`${this.#subject.name} does not serve: ${member.words}`);
-      return answers(member.clientPort);
+      return answers(member.clientPort, this.#subject.tls);
     }, 1);
     return performance.now() - startedMs;
   }

@@ -4,7 +4,8 @@ import { join } from "node:path";
 import process from "node:process";
 import { BenchCluster, within } from "../cluster.ts";
 import { argosy, root, type Subject } from "../server.ts";
-import { generate, type Load } from "./tools.ts";
+import { generate } from "./tools.ts";
+import type { Workload } from "./workloads.ts";
 
 const { execArgv } = JSON.parse(readFileSync(join(root, "sea-config.json"), "utf8"));
 
@@ -23,17 +24,18 @@ const probed: Subject = {
 export type Allocations = readonly (readonly [name: string, bytes: number])[];
 
 /** Measures the leader and, if there is one, a follower. The load runs twice, the first time to let V8 optimize. */
-export async function allocations(members: number, load: Load): Promise<Allocations[]> {
+export async function allocations({ members = 1, load, total, fill }: Workload): Promise<Allocations[]> {
   await using cluster = await BenchCluster.start(probed, members);
   const leader = await cluster.leader();
   const measured = [leader, (leader + 1) % members].slice(0, members);
   const signal = (): void => {
     for (const i of measured) process.kill(cluster.pid(i), "SIGUSR2");
   };
-  const total = Math.min(load.total, 20_000);
-  await generate(cluster.endpoint(leader), { ...load, total });
+  const url = cluster.url(leader);
+  if (fill) await generate(url, fill);
+  await generate(url, load(2 * total));
   signal();
-  const { count } = await generate(cluster.endpoint(leader), { ...load, total, first: total });
+  const { count } = await generate(url, load(2 * total));
   signal();
   const files = measured.map((i) => join(cluster.directory(i), `../allocations-${cluster.pid(i)}.json`));
   await within(async () => files.every((file) => existsSync(file)), 50);

@@ -1,34 +1,28 @@
-// Load generator for `npm run bench -- etcd`, on etcd's official client. Prints its result as one line of JSON.
+// Load generator for the JSON gateway and the v2 API, which etcd's benchmark tool lacks. Its summary has the lines of that tool's.
 package main
 
 import (
-	"context"
 	"crypto/rand"
-	"encoding/binary"
-	"encoding/json"
+	"encoding/base64"
 	"flag"
+	"fmt"
+	"io"
 	"log"
-	"os"
+	"net/http"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
-
-	clientv3 "go.etcd.io/etcd/client/v3"
 )
 
 var (
-	endpoint    = flag.String("endpoint", "", "client address of the server")
-	kind        = flag.String("kind", "put", "put, txn, get or watch")
-	connections = flag.Int("connections", 1, "gRPC connections")
-	clients     = flag.Int("clients", 1, "concurrent clients; for watch, the watchers")
-	total       = flag.Int("total", 1000, "requests; for watch, the puts that every watcher receives")
-	first       = flag.Int("first", 0, "number of the first request, which determines its keys")
-	valueBytes  = flag.Int("value-bytes", 256, "size of a value")
-	putsPerTxn  = flag.Int("puts-per-txn", 4, "puts in one transaction")
+	endpoint   = flag.String("endpoints", "", "URL of the server")
+	kind       = flag.String("kind", "", "gateway-put, gateway-get, v2-set or v2-get")
+	clients    = flag.Int("clients", 1, "concurrent clients, each with a connection")
+	total      = flag.Int("total", 1000, "requests")
+	valueBytes = flag.Int("val-size", 256, "size of a value")
 )
-
-var ctx = context.Background()
 
 func check[T any](result T, err error) T {
 	if err != nil {
@@ -37,96 +31,57 @@ func check[T any](result T, err error) T {
 	return result
 }
 
-// key returns 8 bytes. Multiplying by an odd number gives distinct keys in scattered order.
-func key(n int) string {
-	return string(binary.BigEndian.AppendUint64(nil, uint64(n+1)*0x9e3779b97f4a7c15))
+// request returns the method, path and body of the nth request. Reads get the key of the first write.
+func request(kind string, n int, value []byte) (string, string, string) {
+	encode := base64.StdEncoding.EncodeToString
+	switch kind {
+	case "gateway-put":
+		return "POST", "/v3/kv/put", fmt.Sprintf(`{"key":"%s","value":"%s"}`, encode(fmt.Appendf(nil, "%08d", n)), encode(value))
+	case "gateway-get":
+		return "POST", "/v3/kv/range", fmt.Sprintf(`{"key":"%s"}`, encode([]byte("00000000")))
+	case "v2-set":
+		return "PUT", fmt.Sprintf("/v2/keys/%08d", n), fmt.Sprintf("value=%x", value[:len(value)/2])
+	case "v2-get":
+		return "GET", "/v2/keys/00000000", ""
+	}
+	log.Fatalf("unknown kind %q", kind)
+	return "", "", ""
 }
 
-// requests sends `total` requests from `clients` goroutines and returns their latencies.
-func requests(pool []*clientv3.Client, send func(*clientv3.Client, int)) []time.Duration {
-	latencies := make([]time.Duration, *total)
-	var next atomic.Int64
-	var group sync.WaitGroup
-	for i := range *clients {
-		group.Go(func() {
-			for n := int(next.Add(1)) - 1; n < *total; n = int(next.Add(1)) - 1 {
-				start := time.Now()
-				send(pool[i%len(pool)], *first+n)
-				latencies[n] = time.Since(start)
-			}
-		})
+func send(client *http.Client, n int, value []byte) {
+	method, path, body := request(*kind, n, value)
+	call := check(http.NewRequest(method, *endpoint+path, strings.NewReader(body)))
+	if method == "PUT" {
+		call.Header.Set("Content-Type", "application/x-www-form-urlencoded")
 	}
-	group.Wait()
-	return latencies
-}
-
-// events puts one key `total` times and returns the delay from each put to each watcher.
-func events(pool []*clientv3.Client, value string) []time.Duration {
-	latencies := make([]time.Duration, *total**clients)
-	sent := make([]atomic.Pointer[time.Time], *total)
-	var group sync.WaitGroup
-	for i := range *clients {
-		watch := pool[i%len(pool)].Watch(ctx, key(0), clientv3.WithCreatedNotify())
-		<-watch
-		group.Go(func() {
-			for n := 0; n < *total; {
-				response, open := <-watch
-				if !open {
-					log.Fatal("the watch was closed")
-				}
-				for range check(response.Events, response.Err()) {
-					latencies[i**total+n] = time.Since(*sent[n].Load())
-					n++
-				}
-			}
-		})
+	response := check(client.Do(call))
+	defer response.Body.Close()
+	if text := check(io.ReadAll(response.Body)); response.StatusCode >= 300 {
+		log.Fatalf("%s: %s", response.Status, text)
 	}
-	for n := range *total {
-		now := time.Now()
-		sent[n].Store(&now)
-		check(pool[0].Put(ctx, key(0), value))
-	}
-	group.Wait()
-	return latencies
 }
 
 func main() {
 	flag.Parse()
-	random := make([]byte, *valueBytes)
-	check(rand.Read(random))
-	value := string(random)
-	pool := make([]*clientv3.Client, *connections)
-	for i := range pool {
-		pool[i] = check(clientv3.New(clientv3.Config{Endpoints: []string{*endpoint}}))
-		check(pool[i].Get(ctx, key(0)))
-	}
-	check(pool[0].Put(ctx, key(0), value))
-
+	value := make([]byte, *valueBytes)
+	check(rand.Read(value))
+	latencies := make([]time.Duration, *total)
+	var next atomic.Int64
+	var group sync.WaitGroup
 	start := time.Now()
-	var latencies []time.Duration
-	switch *kind {
-	case "put":
-		latencies = requests(pool, func(client *clientv3.Client, n int) { check(client.Put(ctx, key(n), value)) })
-	case "get":
-		latencies = requests(pool, func(client *clientv3.Client, _ int) { check(client.Get(ctx, key(0))) })
-	case "txn":
-		latencies = requests(pool, func(client *clientv3.Client, n int) {
-			puts := make([]clientv3.Op, *putsPerTxn)
-			for i := range puts {
-				puts[i] = clientv3.OpPut(key(n*len(puts)+i), value)
+	for range *clients {
+		group.Go(func() {
+			client := &http.Client{Transport: &http.Transport{DisableCompression: true}}
+			for n := int(next.Add(1)) - 1; n < *total; n = int(next.Add(1)) - 1 {
+				sent := time.Now()
+				send(client, n, value)
+				latencies[n] = time.Since(sent)
 			}
-			check(client.Txn(ctx).Then(puts...).Commit())
 		})
-	case "watch":
-		latencies = events(pool, value)
-	default:
-		log.Fatalf("unknown kind %q", *kind)
 	}
+	group.Wait()
 	seconds := time.Since(start).Seconds()
 	slices.Sort(latencies)
-	check(0, json.NewEncoder(os.Stdout).Encode(map[string]float64{
-		"count":     float64(len(latencies)),
-		"perSecond": float64(len(latencies)) / seconds,
-		"p99Ms":     float64(latencies[len(latencies)*99/100].Microseconds()) / 1000,
-	}))
+	fmt.Printf("Summary:\n  Total:\t%f secs.\n  Requests/sec:\t%f\n", seconds, float64(*total)/seconds)
+	fmt.Printf("  99%% in %f secs.\n", latencies[*total*99/100].Seconds())
 }

@@ -1,12 +1,14 @@
-/** Builds etcd and the load generator from go.mod, runs the generator, and reads what a server process has used. */
+/** Builds etcd and the load generators from go.mod, runs them, and reads what a server has used. */
 import { execFile } from "node:child_process";
-import { readFileSync } from "node:fs";
+import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { promisify } from "node:util";
-import { argosy, root, type Subject } from "../server.ts";
+import { root, type Subject } from "../server.ts";
+import type { Load } from "./workloads.ts";
 
 const run = promisify(execFile);
-const generator = join(root, "dist/bench/load");
+const benchmark = join(root, "dist/bench/benchmark");
+const httpLoad = join(root, "dist/bench/load");
 
 export const currentEtcd: Subject = {
   name: "etcd",
@@ -14,46 +16,67 @@ export const currentEtcd: Subject = {
   words: ["--log-level", "error"],
 };
 
-export async function buildGenerator(): Promise<void> {
-  await run("go", ["build", "-o", generator, "."], { cwd: import.meta.dirname });
+function build(output: string, source: string): Promise<unknown> {
+  return run("go", ["build", "-o", output, source], { cwd: import.meta.dirname });
 }
 
-/** Also drops both servers from the page cache, as after a boot. Returns etcd's version. */
-export async function buildTools(): Promise<string> {
-  const cwd = import.meta.dirname;
-  await buildGenerator();
-  await run("go", ["build", "-o", currentEtcd.command, "go.etcd.io/etcd/server/v3"], { cwd });
+export async function buildGenerators(): Promise<void> {
+  await build(benchmark, "go.etcd.io/etcd/v3/tools/benchmark");
+  await build(httpLoad, ".");
+}
+
+/** Also drops the servers from the page cache, as after a boot. Returns etcd's version. */
+export async function buildTools(subjects: readonly Subject[]): Promise<string> {
+  await buildGenerators();
+  await build(currentEtcd.command, "go.etcd.io/etcd/server/v3");
   // A file that was just written is cached in large pages, and a process is charged for all of each one that it touches.
-  for (const { command } of [argosy, currentEtcd]) {
+  for (const { command } of subjects) {
     await run("sync", [command]);
     await run("dd", [`if=${command}`, "iflag=nocache", "count=0"]);
   }
   return (await run(currentEtcd.command, ["--version"])).stdout.split("\n")[0]!;
 }
 
-export interface Load {
-  readonly kind: "put" | "txn" | "get" | "watch";
-  readonly connections: number;
-  readonly clients: number;
-  readonly total: number;
-  readonly valueBytes: number;
-  /** Requests of earlier loads, whose keys are not to be written again. */
-  readonly first?: number;
+export interface Summary {
+  readonly count: number;
+  readonly perSecond: number;
+  readonly p99Ms: number;
 }
 
-export async function generate(
-  endpoint: string,
-  { valueBytes, ...load }: Load,
-): Promise<{ count: number; perSecond: number; p99Ms: number }> {
-  const flags = Object.entries({ ...load, endpoint, "value-bytes": valueBytes });
-  const words = flags.map(([name, value]) => `-${name}=${value}`);
-  return JSON.parse((await run(generator, words)).stdout);
+/** Runs a load. Of several summaries, `watch` and `watch-latency` count by their last, and `txn-mixed` by both. */
+export async function generate(url: string, load: Load): Promise<Summary> {
+  const words = [...load.split(" "), "--endpoints", url];
+  const isHttp = words[0] === "--kind";
+  const { stdout } = await run(isHttp ? httpLoad : benchmark, isHttp ? words : [...words, "--precise"], {
+    maxBuffer: 2 ** 26,
+  });
+  const [, ...texts] = stdout.split("Summary:");
+  if (texts.length === 0 || stdout.includes("Error distribution")) throw new Error(`${load}: ${stdout}`);
+  const summaries = (words[0] === "txn-mixed" ? texts : texts.slice(-1)).map(readSummary);
+  return {
+    count: summaries.reduce((sum, { count }) => sum + count, 0),
+    perSecond: summaries.reduce((sum, { perSecond }) => sum + perSecond, 0),
+    p99Ms: Math.max(...summaries.map(({ p99Ms }) => p99Ms)),
+  };
 }
 
-/** From /proc (proc(5)): CPU time, bytes sent to the block layer, and peak resident memory. */
+function readSummary(text: string): Summary {
+  const number = (pattern: RegExp): number => Number(pattern.exec(text)?.[1]);
+  const perSecond = number(/Requests\/sec:\s+(\S+)/);
+  return { count: perSecond * number(/Total:\s+(\S+)/), perSecond, p99Ms: 1000 * number(/ 99% in (\S+)/) };
+}
+
+/** Bytes written so far to the device that holds `path`, by all processes (the kernel's Documentation/block/stat.rst). NaN if there is none. */
+export async function deviceBytes(path: string): Promise<number> {
+  await run("sync", ["--file-system", path]);
+  const { stdout: device } = await run("stat", ["--format=%Hd:%Ld", path]);
+  const file = `/sys/dev/block/${device.trim()}/stat`;
+  return existsSync(file) ? 512 * Number(readFileSync(file, "latin1").trim().split(/ +/)[6]) : Number.NaN;
+}
+
+/** From /proc (proc(5)): CPU time and resident memory. */
 export function usageOf(pid: number): {
   cpuSeconds: number;
-  writtenBytes: number;
   peakMb: number;
   residentMb: number;
 } {
@@ -63,7 +86,6 @@ export function usageOf(pid: number): {
   const stat = read("stat").split(") ")[1]!.split(" ");
   return {
     cpuSeconds: (Number(stat[11]) + Number(stat[12])) / 100,
-    writtenBytes: field("io", "write_bytes"),
     peakMb: field("status", "VmHWM") / 1024,
     residentMb: field("status", "VmRSS") / 1024,
   };
