@@ -1,6 +1,6 @@
 import { assert } from "../../base/assert.ts";
 import { Index, type MemberId } from "../../base/ids.ts";
-import { acknowledge } from "../agreed.ts";
+import { acknowledge, agreedTo } from "../agreed.ts";
 import { address, sendAfterPersist, trace } from "../effects.ts";
 import { heardLeader } from "../election.ts";
 import type { Entries } from "../entries.ts";
@@ -22,9 +22,12 @@ export function receiveAppendEntries(raft: Raft, message: AppendEntries): void {
     acknowledge(raft, leader, raft.commit);
   } else if (raft.log.matches({ index: previousIndex, term: previousTerm })) {
     const lastNew = Index(previousIndex + entries.length);
+    const commit = Index(Math.min(message.commit, lastNew));
+    // A notice of the commit index would only repeat an earlier response. If that was lost, the leader's next probe has no new index.
+    const isNotice = entries.length === 0 && commit > raft.commit && lastNew <= agreedTo(raft);
     appendNew(raft, entries);
-    commitTo(raft, Index(Math.min(message.commit, lastNew)));
-    acknowledge(raft, leader, lastNew);
+    commitTo(raft, commit);
+    if (!isNotice) acknowledge(raft, leader, lastNew);
   } else {
     assert(previousIndex > raft.commit, "the leader's log must contain all locally committed entries");
     const hint = refuse(raft, leader, { index: previousIndex, term: previousTerm });

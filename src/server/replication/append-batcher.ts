@@ -20,8 +20,8 @@ const busyMs = 5;
 const commitIntervalMsMax = 10;
 /** A larger append gains little from waiting. */
 const delayedBytesMax = 64 * 1024;
-/** Nothing is delayed for this long after a membership change, or after a follower has forwarded a request whose client may be waiting. */
-const urgentMs = 1000;
+/** Nothing is delayed for this long after a membership change, or after a follower has forwarded a request whose client is waiting. */
+const urgentMs = { membership: 1000, forwarded: 2 * delayMs };
 
 export interface AppendBatcherModules {
   readonly clock: Clock;
@@ -36,12 +36,16 @@ class Follower {
   commitAt: number = Number.NEGATIVE_INFINITY;
   /** The newest that was passed on. */
   sentCommit: Index = Index(0);
-  urgentAt: number = Number.NEGATIVE_INFINITY;
+  urgentUntil: number = Number.NEGATIVE_INFINITY;
   isBusy = false;
   /** True if `commit` was reached quickly and without this follower. */
   mayLag = false;
   delayed: AppendEntries | null = null;
   dueAt: number = Number.POSITIVE_INFINITY;
+
+  hurryUntil(at: number): void {
+    this.urgentUntil = Math.max(this.urgentUntil, at);
+  }
 }
 
 export class AppendBatcher {
@@ -66,8 +70,7 @@ export class AppendBatcher {
 
   received(message: Message): void {
     if (message.type !== "propose" && message.type !== "read-index") return;
-    const follower = this.#followers.get(message.from);
-    if (follower !== undefined) follower.urgentAt = this.#modules.clock.now();
+    this.#followers.get(message.from)?.hurryUntil(this.#modules.clock.now() + urgentMs.forwarded);
   }
 
   /** Sends what is delayed and forgets the followers. */
@@ -87,7 +90,7 @@ export class AppendBatcher {
       follower.commitAt = now;
     }
     if (message.entries.length > 0) follower.isBusy = now - follower.commitAt <= busyMs;
-    if (message.entries.findIndex(isMembershipChange) !== -1) follower.urgentAt = now;
+    if (message.entries.findIndex(isMembershipChange) !== -1) follower.hurryUntil(now + urgentMs.membership);
     if (follower.delayed !== null && !canMerge(follower.delayed, message)) this.#flush(follower);
     const append = follower.delayed === null ? message : merged(follower.delayed, message);
     follower.delayed = append;
@@ -137,7 +140,7 @@ function isMembershipChange({ type }: EntryCursor): boolean {
 }
 
 function mayWait(follower: Follower, { entries }: AppendEntries, now: number): boolean {
-  if (!follower.isBusy || now - follower.urgentAt < urgentMs) return false;
+  if (!follower.isBusy || now < follower.urgentUntil) return false;
   // What is nearly due leaves with these entries, which saves a message.
   return entries.length === 0 || (entries.bytes < delayedBytesMax && now + busyMs < follower.dueAt);
 }

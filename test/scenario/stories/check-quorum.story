@@ -20,10 +20,10 @@ m3 follower term=1 commit=0 log 0@0 | 1@1
 > run 100
 > read m1
 > propose m1 refused
-[1012] m1     quorum silent -> step down
-[1012] m1     read refused, leader is m1
-[1012] m1 read 1 dropped
-[1012] m1 is follower, term=1, leader=nobody
+[1009] m1     quorum silent -> step down
+[1009] m1     read refused, leader is m1
+[1009] m1 read 1 dropped
+[1009] m1 is follower, term=1, leader=nobody
 [1050] m1     read refused, leader is nobody
 [1050] m1 read 2 dropped
 [1050] m1 drops 1 proposals: no-leader

@@ -52,8 +52,6 @@
 [13] m2 applies 2@1 a, 3@1 b
 [13] m3 < append-entries m1 term=1 after 3@1: nothing; commit=3
 [13] m3 applies 2@1 a, 3@1 b
-[15] m1 < append-entries-response m2 term=1 has 3
-[15] m1 < append-entries-response m3 term=1 has 3
 [15] m1 < propose m2 term=1 c
 [16] m2 < append-entries m1 term=1 after 3@1: 4@1 c; commit=3
 [16] m3 < append-entries m1 term=1 after 3@1: 4@1 c; commit=3

@@ -94,9 +94,6 @@
 [12] m4 applies 1@1 e1@1, 2@1 e2@1, 3@1 e3@1, 4@4 e4@4, 5@4 e5@4, 6@5 e6@5, 7@5 e7@5, 8@6 e8@6, 9@6 e9@6, 10@6 e10@6, 11@8
 [12] m5 < append-entries m1 term=8 after 11@8: nothing; commit=11
 [12] m5 applies 1@1 e1@1, 2@1 e2@1, 3@1 e3@1, 4@4 e4@4, 5@4 e5@4, 6@5 e6@5, 7@5 e7@5, 8@6 e8@6, 9@6 e9@6, 10@6 e10@6, 11@8
-[14] m1 < append-entries-response m2 term=8 has 11
-[14] m1 < append-entries-response m4 term=8 has 11
-[14] m1 < append-entries-response m5 term=8 has 11
 m1 leader term=8 commit=11 log 0@0 | 1@1 2@1 3@1 4@4 5@4 6@5 7@5 8@6 9@6 10@6 11@8
 m2 follower term=8 commit=11 log 0@0 | 1@1 2@1 3@1 4@4 5@4 6@5 7@5 8@6 9@6 10@6 11@8
 m3 follower term=8 commit=0 log 0@0 | 1@1 2@1 3@1 4@4 5@4 6@5 7@5 8@6 9@6 10@6 11@8

@@ -37,7 +37,6 @@
 [137.8311466225423] m2 applies 2@2
 [138.8311466225423] m3 < append-entries m2 term=2 after 2@2: nothing; commit=2
 [138.8311466225423] m3 applies 2@2
-[140.8311466225423] m2 < append-entries-response m3 term=2 has 2
 
 # Only one notices. The other still hears its leader as far as it knows, so nothing happens until the ordinary timeout.
 > cluster 3

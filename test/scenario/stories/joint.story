@@ -33,10 +33,6 @@
 [24] m3 < append-entries m1 term=1 after 2@1: 3@1 (voters m1 m4 m5, learners m3); commit=2
 [24] m4 < append-entries m1 term=1 after 2@1: 3@1 (voters m1 m4 m5, learners m3); commit=2
 [24] m5 < append-entries m1 term=1 after 2@1: 3@1 (voters m1 m4 m5, learners m3); commit=2
-[26] m1 < append-entries-response m2 term=1 has 2
-[26] m1 < append-entries-response m3 term=1 has 2
-[26] m1 < append-entries-response m4 term=1 has 2
-[26] m1 < append-entries-response m5 term=1 has 2
 [26] m1 < append-entries-response m3 term=1 has 3
 [26] m1 < append-entries-response m4 term=1 has 3
 [26] m1     commit=3
@@ -56,9 +52,6 @@
 > propose m1 not-without-the-new-majority
 > run 4
 > show
-[29] m1 < append-entries-response m3 term=1 has 3
-[29] m1 < append-entries-response m4 term=1 has 3
-[29] m1 < append-entries-response m5 term=1 has 3
 [29] m3 < append-entries m1 term=1 after 3@1: 4@1 not-without-the-new-majority; commit=3
 [31] m1 < append-entries-response m3 term=1 has 4
 m1 leader term=1 commit=3 log 0@0 | 1@1 2@1 3@1 4@1
@@ -149,9 +142,6 @@ m5 follower term=1 commit=0 log 0@0 | 1@1
 [74] m3 applies 2@1 (voters m1 m4 m5, outgoing m1 m2 m3), 3@2
 [74] m4 < append-entries m2 term=2 after 3@2: 4@2 (voters m1 m4 m5); commit=3
 [74] m5 < append-entries m2 term=2 after 3@2: 4@2 (voters m1 m4 m5); commit=3
-[76] m2 < append-entries-response m4 term=2 has 3
-[76] m2 < append-entries-response m5 term=2 has 3
-[76] m2 < append-entries-response m3 term=2 has 3
 [76] m2 < append-entries-response m4 term=2 has 4
 [76] m2 < append-entries-response m5 term=2 has 4
 [76] m2     commit=4
@@ -165,8 +155,6 @@ m5 follower term=1 commit=0 log 0@0 | 1@1
 [77] m4 < timeout-now m2 term=2
 [77] m4     candidate in term=3
 [77] m4 is candidate, term=3, leader=nobody
-[79] m2 < append-entries-response m4 term=2 has 4
-[79] m2 < append-entries-response m5 term=2 has 4
 [79] m5 < request-vote m4 term=3 last=4@2 transfer
 [79] m5     log 4@2 -> grant
 [79] m5 is follower, term=3, leader=nobody
@@ -182,7 +170,6 @@ m5 follower term=1 commit=0 log 0@0 | 1@1
 [84] m4 applies 5@3
 [85] m5 < append-entries m4 term=3 after 5@3: nothing; commit=5
 [85] m5 applies 5@3
-[87] m4 < append-entries-response m5 term=3 has 5
 m1 down
 m2 follower term=2 commit=4 log 0@0 | 1@1 2@1 3@2 4@2
 m3 follower term=2 commit=3 log 0@0 | 1@1 2@1 3@2

@@ -49,8 +49,6 @@ m3 follower term=1 commit=3 log 0@0 | 1@1 2@1 3@1
 [194] m2 applies 4@1 c
 [194] m3 < append-entries m1 term=1 after 4@1: nothing; commit=4
 [194] m3 applies 4@1 c
-[196] m1 < append-entries-response m2 term=1 has 4
-[196] m1 < append-entries-response m3 term=1 has 4
 [207] m2 < heartbeat m1 term=1 commit=4 round=0
 [207] m3 < heartbeat m1 term=1 commit=4 round=0
 [208] m1 < heartbeat-response m2 term=1 round=0

@@ -47,14 +47,12 @@
 [34] m2 applies 2@2
 [35] m3 < append-entries m2 term=2 after 2@2: nothing; commit=2
 [35] m3 applies 2@2
-[37] m2 < append-entries-response m3 term=2 has 2
 [38] m3 < append-entries m2 term=2 after 2@2: 3@2 z; commit=2
 [40] m2 < append-entries-response m3 term=2 has 3
 [40] m2     commit=3
 [40] m2 applies 3@2 z
 [41] m3 < append-entries m2 term=2 after 3@2: nothing; commit=3
 [41] m3 applies 3@2 z
-[43] m2 < append-entries-response m3 term=2 has 3
 [132] m1 < heartbeat m2 term=2 commit=0 round=0
 [132] m3 < heartbeat m2 term=2 commit=3 round=0
 [133] m2 < append-entries-response m1 term=2 has 2

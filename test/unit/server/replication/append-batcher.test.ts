@@ -131,6 +131,18 @@ test("nothing is delayed for a follower that forwards requests", async (t) => {
   }
 });
 
+test("batching resumes soon after a forwarded request", async (t) => {
+  const world = lagging();
+  world.batcher.received({ type: "propose", from: 2n });
+  for (let ms = 0; ms < 50; ms++) {
+    world.write(false);
+    await world.pass(1);
+  }
+  world.take();
+  for (let i = 0; i < 5; i++) world.write(false);
+  t.ok(world.take().length <= 1);
+});
+
 test("a membership change and its commit are not delayed", async (t) => {
   const { propose, commit, take } = lagging();
   propose(1, "configuration");
