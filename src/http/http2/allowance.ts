@@ -26,6 +26,11 @@ export class Allowance {
     return true;
   }
 
+  /** The peer has earned one more. */
+  add(): void {
+    this.left = Math.min(this.max, this.left + 1);
+  }
+
   /** The peer has earned a full one. */
   refill(): void {
     this.left = this.max;

@@ -158,7 +158,7 @@ export class Http2Connection implements ReceiverHost {
   }
 
   respond(stream: Http2Stream, block: Uint8Array): void {
-    this.#receiver.earned();
+    this.#receiver.responded();
     this.#sender.headers(stream.id, block, 0);
   }
 

@@ -97,6 +97,12 @@ export class Receiver {
     this.pingEarned = true;
   }
 
+  /** A response has begun, and the peer may end its stream with a reset. etcd's Go client ends every single lease renewal so. */
+  responded(): void {
+    this.earned();
+    this.resets.add();
+  }
+
   private frame(frame: FrameReader): void {
     const { type } = frame;
     if (!this.hasGreeted) {

@@ -66,6 +66,16 @@ test("resets that the peer provokes count like its own", async (t) => {
   t.ok(id < 50_000, `after ${id >> 1} streams`);
 });
 
+test("a reset that follows a response is no abuse, however often it comes", async (t) => {
+  const harness = Harness.greeted({ streamsMax: 10 });
+  for (let id = 1; !harness.over && id < 60_000; id += 2) {
+    harness.receive(headers(id));
+    harness.streams.get(id)!.respond(answerBlock);
+    harness.receive(frame(FrameType.RST_STREAM, 0, id, Uint8Array.of(0, 0, 0, 8)));
+  }
+  t.notOk(harness.over);
+});
+
 test("changes of the windows of many streams cost many frames", async (t) => {
   const harness = Harness.greeted({ streamsMax: 20_000 });
   for (let id = 1; id < 40_000; id += 2) harness.receive(headers(id));
