@@ -70,6 +70,8 @@ export type KvReply<Response> = Reply<Response | Pieces>;
  */
 export interface KvRequests {
   startRange(request: wire.RangeRequest, options: CallOptions, reply: KvReply<wire.RangeResponse>): void;
+  /** As `rangeStream`, each piece an encoded RangeResponse. */
+  encodedRangeStream(request: wire.RangeRequest, options: CallOptions): AsyncIterable<Pieces>;
   startPut(request: wire.PutRequest, options: CallOptions, reply: KvReply<wire.PutResponse>): void;
   startDeleteRange(
     request: wire.DeleteRangeRequest,

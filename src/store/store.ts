@@ -24,7 +24,15 @@ import { leaseLeases, leaseTimeToLive } from "./lease/queries.ts";
 import { MemberTable } from "./members.ts";
 import { Compaction } from "./mvcc/compaction.ts";
 import { Keyspace } from "./mvcc/keyspace.ts";
-import { checkRevision, type EncodedRange, encodedRangeSteps, range, rangeSteps } from "./mvcc/range.ts";
+import {
+  type Collector,
+  checkRevision,
+  collectSteps,
+  decodedKvs,
+  type EncodedRange,
+  range,
+  rangeSteps,
+} from "./mvcc/range.ts";
 import { checkRangeStream, type RangePieces, rangePieces } from "./mvcc/range-stream.ts";
 import { readTxnSteps } from "./mvcc/txn.ts";
 import { defaultStoreOptions, type StoreOptions } from "./options.ts";
@@ -299,14 +307,22 @@ export class Store {
   /** The same, with the key-values encoded. */
   encodedRangeSteps(request: wire.RangeRequest): Steps<EncodedRange> {
     this.#checkReadable(request);
-    return encodedRangeSteps(this.keyspace, request, this.revision);
+    return collectSteps(this.keyspace, request, this.revision, this.keyspace.pieces(request.keys_only));
   }
 
   /** The same in pieces (RangeStream). Throws KvError; what it does not support, too. */
-  rangePieces(request: wire.RangeRequest): RangePieces {
+  rangePieces(request: wire.RangeRequest): RangePieces<wire.KeyValue> {
+    return this.#pieces(request, decodedKvs(this.keyspace, request));
+  }
+
+  encodedRangePieces(request: wire.RangeRequest): RangePieces<Uint8Array> {
+    return this.#pieces(request, this.keyspace.pieces(request.keys_only));
+  }
+
+  #pieces<Kv>(request: wire.RangeRequest, collector: Collector<Kv>): RangePieces<Kv> {
     this.#checkReadable(request);
     checkRangeStream(request);
-    return rangePieces(this.keyspace, request, this.revision);
+    return rangePieces(this.keyspace, request, this.revision, collector);
   }
 
   /** Whether there is a state to answer from, and one to be trusted. Throws KvError. */
@@ -359,16 +375,23 @@ export class Store {
   /**
    * Does the work that waits: watch deliveries, then a slice of compaction, whose deletions are appended to `writes` (any
    * batch that is handed over after those before it). `budget` is about the number of events and rows. True: call again.
+   * `now` is monotonic, and only spaces deliveries.
    */
-  pump(budget: number, writes: StoreWrite[]): boolean {
+  pump(budget: number, writes: StoreWrite[], now: number): boolean {
     if (this.#loading) return false;
-    const moreV3 = this.#watches.pump(budget);
+    const moreV3 = this.#watches.pump(budget, now);
     const moreV2 = this.treeWatches.pump(Math.ceil(budget / v2EventPrice));
     this.#bytesTotal = this.bytesTotal;
+    if (this.#watches.isBeforeCompaction) return true;
     if (!this.#compaction.begins || this.treeWatches.keep(this.compactRevision)) {
       this.#compaction.slice(budget, writes);
     }
     return moreV3 || moreV2 || this.#compaction.pending;
+  }
+
+  /** When to `pump` again after it has returned false, or null if nothing waits. */
+  get pumpAt(): number | null {
+    return this.#loading ? null : this.#watches.resumeAt;
   }
 
   #checkNext(index: Index): void {

@@ -110,8 +110,8 @@ const store: readonly OfAgent[] = [
     name: "watch-gap-at-hand-over",
     what: "a watcher that starts at the newest revision is treated as having received it",
     file: "src/store/watch/hub.ts",
-    find: "if (watcher.next > (this.#offer?.main ?? this.#cursor)) this.#sync(stream, watcher);",
-    replace: "if (watcher.next >= (this.#offer?.main ?? this.#cursor)) this.#sync(stream, watcher);",
+    find: "if (watcher.next > (this.#offer?.last ?? this.#cursor)) this.#sync(stream, watcher);",
+    replace: "if (watcher.next >= (this.#offer?.last ?? this.#cursor)) this.#sync(stream, watcher);",
   },
   {
     name: "watch-gap-at-snapshot",

@@ -49,6 +49,8 @@ export class MemoryKv implements KvClient {
   #now: Instant = Instant(0);
   #requestId = 0x1000n;
   #pumping = false;
+  /** Each pump counts as a second, so no delivery waits. */
+  #pumps = 0;
 
   constructor(options: Partial<StoreOptions> = {}) {
     this.store = new Store(options, { records: this.records, wake: () => this.#wake() });
@@ -291,7 +293,7 @@ export class MemoryKv implements KvClient {
 
   #pump(): void {
     const writes: StoreWrite[] = [];
-    const more = this.store.pump(pumpBudget, writes);
+    const more = this.store.pump(pumpBudget, writes, 1000 * ++this.#pumps);
     this.records.write(writes);
     if (more) queueMicrotask(() => this.#pump());
     else this.#pumping = false;

@@ -17,6 +17,7 @@ export class StoreWorld {
   /** What the next entries say that time it is. */
   wallMs = 0;
   #writes: StoreWrite[] = [];
+  #nowMs = 0;
 
   constructor(options: Partial<StoreOptions> = {}, records: MemoryRecords = new MemoryRecords()) {
     this.records = records;
@@ -55,8 +56,10 @@ export class StoreWorld {
     this.#writes = [];
   }
 
-  pump(budget = 1000): boolean {
-    const more = this.store.pump(budget, this.#writes);
+  /** By default, so much time has passed since the last call that no delivery waits. */
+  pump(budget = 1000, elapsedMs = 1000): boolean {
+    this.#nowMs += elapsedMs;
+    const more = this.store.pump(budget, this.#writes, this.#nowMs);
     this.flush();
     return more;
   }

@@ -1,6 +1,7 @@
 /** A unary rpc through the gateway: the first JSON value of the body is the request, as for etcd; the rest is not read. */
 
 import { AssertionFailure } from "../../base/assert.ts";
+import { Cancellation } from "../../base/cancel.ts";
 import { messageOf } from "../../base/errors.ts";
 import { promised } from "../../base/reply.ts";
 import { GrpcCode } from "../../store/wire/grpc-code.ts";
@@ -28,7 +29,7 @@ export class UnaryCall implements CarrierListener, GatewayCall {
   readonly #carrier: Carrier;
   readonly #context: CallContext;
   readonly #values: JsonValues;
-  readonly #abort = new AbortController();
+  readonly #abort = new Cancellation();
   /** reading -> called (the observer knows of it) -> done. */
   #state: "reading" | "called" | "done" = "reading";
   #startedAt = 0;
@@ -96,7 +97,7 @@ export class UnaryCall implements CarrierListener, GatewayCall {
       path: route.rpc,
       message,
       metadata,
-      signal: this.#abort.signal,
+      signal: this.#abort,
       memory: this.#carrier.memory,
     };
     this.#request = call;

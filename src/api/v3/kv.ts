@@ -2,6 +2,7 @@
 
 import { isReadOnly } from "../../store/check.ts";
 import type { KvClient } from "../../store/kv.ts";
+import { streamedRange } from "../../store/wire/answer-pieces.ts";
 import {
   CompactionRequest,
   CompactionResponse,
@@ -32,7 +33,9 @@ export function kvMethods(kv: KvClient, gate: Gate): Record<string, GrpcMethod> 
       RangeStreamResponse,
       gate,
       async function* (request, options) {
-        for await (const range_response of kv.rangeStream(request, options)) yield { range_response };
+        if (kv.encodedRangeStream) {
+          for await (const pieces of kv.encodedRangeStream(request, options)) yield streamedRange(pieces);
+        } else for await (const range_response of kv.rangeStream(request, options)) yield { range_response };
       },
     ),
     Put: unary(

@@ -4,9 +4,9 @@
  * the client reads.
  */
 import { MemoryKind } from "../../base/memory-account.ts";
-import { type Caller, type CallOptions, KvError } from "../../store/kv.ts";
+import { type Caller, type CallOptions, KvError, type Pieces } from "../../store/kv.ts";
 import { GrpcCode } from "../../store/wire/grpc-code.ts";
-import type { Codec } from "../../store/wire/protobuf.ts";
+import type { Codec, Init } from "../../store/wire/protobuf.ts";
 import { statusOfKvError } from "../../store/wire/status.ts";
 import type { GrpcStream, StreamMethod } from "../transport/grpc-method.ts";
 import { noMessage } from "../transport/refusals.ts";
@@ -57,7 +57,7 @@ export function answerWithStream<Request, Response>(
   request: Codec<Request>,
   response: Codec<Response>,
   gate: Gate,
-  call: (request: Request, options: CallOptions) => AsyncIterable<Response>,
+  call: (request: Request, options: CallOptions) => AsyncIterable<NoInfer<Response> | Pieces>,
 ): StreamMethod {
   return admitted("server_stream", gate, (stream, caller) => {
     let asked = false;
@@ -79,8 +79,8 @@ export function answerWithStream<Request, Response>(
         const { signal, memory } = stream;
         for await (const piece of call(decoded, { signal, raw: message, caller, memory })) {
           if (stream.signal.aborted) return;
-          const encoded = response.encode(piece as Parameters<typeof response.encode>[0]);
-          if (!stream.write(encoded)) await untilDrained(stream, (resume) => (drained = resume));
+          const encoded = Array.isArray(piece) ? piece : [response.encode(piece as Init<Response>)];
+          if (!writePieces(stream, encoded)) await untilDrained(stream, (resume) => (drained = resume));
         }
         stream.end({ code: GrpcCode.OK, message: "" });
       } catch (error) {
@@ -88,6 +88,12 @@ export function answerWithStream<Request, Response>(
       }
     };
   });
+}
+
+/** Sends one message. False: wait for `onDrain`. */
+export function writePieces(stream: GrpcStream, pieces: Pieces): boolean {
+  if (stream.writePieces) return stream.writePieces(pieces);
+  return stream.write(pieces.length === 1 ? pieces[0]! : Buffer.concat(pieces));
 }
 
 function fail(stream: GrpcStream, kind: StreamMethod["kind"], error: unknown): void {

@@ -17,7 +17,7 @@ import { GrpcCode } from "../../store/wire/grpc-code.ts";
 import { WatchRequest } from "../../store/wire/messages.ts";
 import type { GrpcStream, StreamMethod } from "../transport/grpc-method.ts";
 import type { Gate } from "./gate.ts";
-import { admitted } from "./stream.ts";
+import { admitted, writePieces } from "./stream.ts";
 import { decodeStreamed, streamStatus } from "./unary.ts";
 import { WatchBacklog } from "./watch-backlog.ts";
 import { WatchEncoder } from "./watch-encoder.ts";
@@ -87,11 +87,7 @@ class WatchCall {
   }
 
   #deliver(response: WatchResponse, events: EncodedEvents | undefined): boolean {
-    const pieces = this.#encoder.encode(response, events);
-    const { writePieces } = this.#stream;
-    const ready = writePieces
-      ? writePieces.call(this.#stream, pieces)
-      : this.#stream.write(pieces.length === 1 ? pieces[0]! : Buffer.concat(pieces));
+    const ready = writePieces(this.#stream, this.#encoder.encode(response, events));
     this.#waiting = !ready;
     this.#backlog.answered(response);
     this.#pace();

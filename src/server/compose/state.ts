@@ -81,13 +81,23 @@ function createStore(context: ServerContext, storage: StorageSlot): State {
     }
     const writes: StoreWrite[] = [];
     const compacted = store.compactionFinished;
-    const more = meters.compaction.slice(store, clock, writes, () => store.pump(pumpBudget, writes));
+    const more = meters.compaction.slice(store, clock, writes, () =>
+      store.pump(pumpBudget, writes, clock.now()),
+    );
     if (writes.length > 0) storage.write(writes, store.appliedIndex);
     if (store.compactionFinished !== compacted)
       logger.info({ revision: store.compactionFinished }, "finished scheduled compaction");
     return more;
   };
-  const pump = watches.provide(new WatchPump({ slice, clock, turn, fatal }));
+  const pump = watches.provide(
+    new WatchPump({
+      slice,
+      nextAt: () => (storage.current.reopening ? null : store.pumpAt),
+      clock,
+      turn,
+      fatal,
+    }),
+  );
   scope.defer(() => {
     pump.close();
     store.treeWatches.end();

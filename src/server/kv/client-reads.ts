@@ -3,7 +3,7 @@ import { promised, type Reply } from "../../base/reply.ts";
 import type { Access } from "../../store/auth/access.ts";
 import { checkRange, isSerializable } from "../../store/check.ts";
 import { KvError } from "../../store/errors.ts";
-import type { CallOptions, KvReply } from "../../store/kv.ts";
+import type { CallOptions, KvReply, Pieces } from "../../store/kv.ts";
 import { checkRangeStream } from "../../store/mvcc/range-stream.ts";
 import * as wire from "../../store/wire/messages.ts";
 import type { Init } from "../../store/wire/protobuf.ts";
@@ -73,12 +73,21 @@ export class ClientReads {
     options: CallOptions = {},
   ): AsyncIterable<wire.RangeResponse> {
     const request = wire.RangeRequest.create(init);
+    await this.#admitStream(request, options);
+    yield* this.#reads.pieces(request, options);
+  }
+
+  async *encodedRangeStream(request: wire.RangeRequest, options: CallOptions): AsyncIterable<Pieces> {
+    await this.#admitStream(request, options);
+    yield* this.#reads.encodedPieces(request, options);
+  }
+
+  async #admitStream(request: wire.RangeRequest, options: CallOptions): Promise<void> {
     checkRange(request);
     checkRangeStream(request);
     this.#modules.counts.ranges++;
     await this.readable(request.serializable, options);
     this.#access.range(request, options.caller);
-    yield* this.#reads.pieces(request, options);
   }
 
   async txn(request: wire.TxnRequest, options: CallOptions): Promise<wire.TxnResponse> {

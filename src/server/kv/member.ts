@@ -12,7 +12,7 @@ import type { Access } from "../../store/auth/access.ts";
 import { checkLeaseGrant } from "../../store/check.ts";
 import { leaseGrantCostBytes } from "../../store/cost.ts";
 import { KvError } from "../../store/errors.ts";
-import type { CallOptions, KvClient, KvReply, WatchSink, WatchStream } from "../../store/kv.ts";
+import type { CallOptions, KvClient, KvReply, Pieces, WatchSink, WatchStream } from "../../store/kv.ts";
 import type { Store } from "../../store/store.ts";
 import * as wire from "../../store/wire/messages.ts";
 import type { Init } from "../../store/wire/protobuf.ts";
@@ -141,6 +141,10 @@ export class Member implements Required<KvClient> {
 
   rangeStream(init: Init<wire.RangeRequest>, options?: CallOptions): AsyncIterable<wire.RangeResponse> {
     return this.#reads.rangeStream(init, options);
+  }
+
+  encodedRangeStream(request: wire.RangeRequest, options: CallOptions): AsyncIterable<Pieces> {
+    return this.#reads.encodedRangeStream(request, options);
   }
 
   /** See ClientReads. */

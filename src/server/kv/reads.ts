@@ -6,7 +6,7 @@
 import { MemoryKind } from "../../base/memory-account.ts";
 import { type Reply, replyWith } from "../../base/reply.ts";
 import type { CallOptions, KvReply, Pieces } from "../../store/kv.ts";
-import { isSmall } from "../../store/mvcc/range.ts";
+import { type Collected, type EncodedRange, isSmall } from "../../store/mvcc/range.ts";
 import {
   decodedForm,
   encodedForm,
@@ -14,12 +14,13 @@ import {
   rangeSizeSteps,
   txnSizeSteps,
 } from "../../store/mvcc/range-size.ts";
+import type { RangePieces } from "../../store/mvcc/range-stream.ts";
 import type { Store } from "../../store/store.ts";
 import * as wire from "../../store/wire/messages.ts";
 import { reserve, reserveSteps } from "./response-memory.ts";
 import type { Slices } from "./slices.ts";
 
-/** One piece of a streamed range, decoded and encoded. A sorted range is in memory as a whole. */
+/** One piece of a streamed range, decoded and encoded. A sorted range also holds the positions of all its keys. */
 const streamBytes = 1024 * 1024;
 
 export interface ReadsModules {
@@ -84,15 +85,27 @@ export class Reads {
     const reserving = this.#reserve(request, options, encodedForm);
     if (reserving) await reserving;
     const range = await slices.run(store.encodedRangeSteps(request), options.signal);
-    const head = wire.RangeResponse.encode({ header: header(range.header.revision) });
-    const { more, count } = range;
-    if (range.kvs.length > 1) return [head, ...range.kvs, wire.RangeResponse.encode({ more, count })];
-    // Small after all: one piece is one frame.
-    return [Buffer.concat([head, ...range.kvs, wire.RangeResponse.encode({ more, count })])];
+    const pieces = encodePieces({ ...range, header: header(range.header?.revision) });
+    // A small response is one frame.
+    return range.kvs.length > 1 ? pieces : [Buffer.concat(pieces)];
   }
 
   /** The answer piece by piece, as it is asked for; only the last has a header. */
-  async *pieces(request: wire.RangeRequest, options: CallOptions): AsyncGenerator<wire.RangeResponse> {
+  pieces(request: wire.RangeRequest, options: CallOptions): AsyncGenerator<wire.RangeResponse> {
+    return this.#pieces(request, options, (store) => store.rangePieces(request));
+  }
+
+  /** The same, each piece an encoded RangeResponse. */
+  async *encodedPieces(request: wire.RangeRequest, options: CallOptions): AsyncGenerator<Pieces> {
+    for await (const piece of this.#pieces(request, options, (store) => store.encodedRangePieces(request)))
+      yield encodePieces(piece);
+  }
+
+  async *#pieces<Kv>(
+    request: wire.RangeRequest,
+    options: CallOptions,
+    open: (store: Store) => RangePieces<Kv>,
+  ): AsyncGenerator<Collected<Kv>> {
     const { store, slices, header } = this.#modules;
     const { signal, memory } = options;
     const reserving =
@@ -100,7 +113,7 @@ export class Reads {
         ? reserve(memory, streamBytes)
         : this.#reserve(request, options, decodedForm);
     if (reserving) await reserving;
-    const pieces = store.rangePieces(request);
+    const pieces = open(store);
     try {
       for (let turn: "now" | "queued" = "now"; ; turn = "queued") {
         const { done, value } = await slices.next(pieces, { signal, turn });
@@ -108,9 +121,13 @@ export class Reads {
         if (done) return;
       }
     } finally {
-      pieces.return(wire.RangeResponse.create());
+      pieces.return({ header: undefined, kvs: [], more: false, count: 0 });
     }
   }
+}
+
+function encodePieces({ header, kvs, more, count }: EncodedRange): Pieces {
+  return [wire.RangeResponse.encode({ header }), ...kvs, wire.RangeResponse.encode({ more, count })];
 }
 
 /** One key is read at once, unless its memory must be reserved first. */

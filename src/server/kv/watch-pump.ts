@@ -3,7 +3,8 @@
  * a time budget per turn, so that no number of watchers holds the event loop.
  */
 import type { CancelSignal } from "../../base/cancel.ts";
-import type { Clock } from "../../base/ports.ts";
+import { Instant } from "../../base/ids.ts";
+import type { Clock, Timer } from "../../base/ports.ts";
 import type { TurnBudget } from "../../base/turn-budget.ts";
 import { KvError } from "../../store/errors.ts";
 import type { WatchSink, WatchStream } from "../../store/kv.ts";
@@ -17,21 +18,26 @@ const leastMs = 1;
 
 export class WatchPump {
   readonly #slice: PumpSlice;
+  readonly #nextAt: () => number | null;
   readonly #clock: Clock;
   readonly #turnBudget: TurnBudget;
   readonly #fatal: (error: unknown) => void;
   readonly #streams = new Map<WatchStream, WatchSink>();
   #turn: NodeJS.Immediate | undefined;
+  #timer: Timer | undefined;
   #afterSlice: (() => void)[] = [];
   #closed = false;
 
   constructor(modules: {
     slice: PumpSlice;
+    /** When a slice has work again without a `wake`, or null. */
+    nextAt: () => number | null;
     clock: Clock;
     turn: TurnBudget;
     fatal: (error: unknown) => void;
   }) {
     this.#slice = modules.slice;
+    this.#nextAt = modules.nextAt;
     this.#clock = modules.clock;
     this.#turnBudget = modules.turn;
     this.#fatal = modules.fatal;
@@ -62,6 +68,7 @@ export class WatchPump {
       this.#turn = undefined;
       try {
         if (this.#slices()) this.wake();
+        else this.#wakeLater();
       } catch (error) {
         this.#fatal(error);
         return;
@@ -69,6 +76,15 @@ export class WatchPump {
       const waiting = this.#afterSlice;
       this.#afterSlice = [];
       for (const resolve of waiting) resolve();
+    });
+  }
+
+  #wakeLater(): void {
+    const at = this.#nextAt();
+    if (at === null || this.#timer) return;
+    this.#timer = this.#clock.at(Instant(at), () => {
+      this.#timer = undefined;
+      this.wake();
     });
   }
 
@@ -105,6 +121,7 @@ export class WatchPump {
   close(): void {
     this.#closed = true;
     if (this.#turn) clearImmediate(this.#turn);
+    this.#timer?.cancel();
     for (const [stream, sink] of this.#streams) {
       stream.close();
       sink.closed(new KvError("kv.stopped"));

@@ -12,8 +12,9 @@ import { revisionKey, revisionOf } from "../tables.ts";
 import { EventLog } from "../v2/event-log.ts";
 import { isPath } from "../v2/paths.ts";
 import type { KeyValue } from "../wire/messages.ts";
+import { ChunkCache } from "./chunk-cache.ts";
 import { KeyIndex } from "./key-index.ts";
-import type { KvPieces } from "./kv-pieces.ts";
+import { KvPieces } from "./kv-pieces.ts";
 import { LoadedChanges } from "./loaded-changes.ts";
 import { type Pin, Pins } from "./pins.ts";
 import { changeOf, type Kept, Recent, type RecentOptions } from "./recent.ts";
@@ -62,6 +63,8 @@ export class Keyspace {
   /** Of the latest revisions, by number modulo their count: the keys that it changed, or null for many. */
   private readonly notedNames = new Array<string | string[] | null>(notedRevisions).fill(null);
   private readonly scan = new RowScan();
+  private readonly keyChunks = new ChunkCache();
+  private readonly valueChunks = new ChunkCache();
   private readonly loadedChanges = new LoadedChanges();
   /** Revisions that are being read in steps. */
   readonly pins: Pins;
@@ -95,6 +98,8 @@ export class Keyspace {
   reset(): void {
     this.index.clear();
     this.loadedChanges.reset();
+    this.keyChunks.clear();
+    this.valueChunks.clear();
     this.pins.reset();
     this.revision = firstRevision;
     this.eventIndex = firstRevision;
@@ -262,12 +267,10 @@ export class Keyspace {
     return { created, version, value: found.subarray(valueFrom, valueTo) };
   }
 
-  /** Adds the key-value of one change, which must be a put, to an answer. Returns its bytes. */
-  encode(main: number, sub: number, keysOnly: boolean, pieces: KvPieces): number {
-    const found = this.peek(main, sub);
-    if (!(found instanceof Uint8Array)) return pieces.add(keysOnly ? withoutValue(found.kv) : found.kv);
-    this.scan.scan(found);
-    return pieces.addRow(this.scan, keysOnly);
+  /** For the key-values of one response. */
+  pieces(keysOnly: boolean): KvPieces {
+    const cache = keysOnly ? this.keyChunks : this.valueChunks;
+    return new KvPieces({ keysOnly }, { read: (main, sub) => this.peek(main, sub), cache });
   }
 
   /** Keeps what can be read at `revision` until the pin ends. */

@@ -1,58 +1,149 @@
 /**
- * The `kvs` of a range answer, encoded while they are read: pieces of a RangeResponse in a row of buffers, which together are
- * never one. Bytes go from the stored row into the piece, and no message is made of them on the way.
+ * The `kvs` of a range response, encoded while they are read: chunks of a RangeResponse that are never joined. Bytes go from the stored row
+ * into the chunk, without a message in between. A chunk that an earlier list has encoded is used again (chunk-cache.ts):
+ *
+ *     cached  [a b c d] [e f g h]        c was written since
+ *     result  [a b c' d] [e f g h]       a and b are copied, c' and d are read, and the second chunk is shared
  */
-import { asBuffer } from "../../base/bytes.ts";
+import { asBuffer, copyBytes, emptyBytes } from "../../base/bytes.ts";
 import { KeyValue } from "../wire/messages.ts";
-import type { RowScan } from "./row-scan.ts";
+import type { Chunk, ChunkCache } from "./chunk-cache.ts";
+import type { Kept } from "./recent.ts";
+import { withoutValue } from "./record.ts";
+import { RowScan } from "./row-scan.ts";
 
 /** Tag of RangeResponse.kvs: field 2, length-delimited. */
 const kvsTag = 0x12;
 /** Tag and a length of five bytes. */
 const headBytesMax = 6;
-/** Large enough that few pieces are made, small enough that making one costs nothing to speak of. */
-const pieceBytes = 64 * 1024;
+/** Large enough that few chunks are made, small enough that making one costs little. */
+const chunkBytes = 64 * 1024;
+/** Most ranges are small, so the first chunk grows from this size. */
+const firstBytes = 1024;
+/** Fewer rows are read again. */
+const cachedRowsMin = 4;
+const noBytes = asBuffer(emptyBytes);
+
+export interface KvPiecesModules {
+  /** The put at a position. It needs to stay valid only until the next call. */
+  readonly read: (main: number, sub: number) => Kept;
+  /** For responses with the same `keysOnly`. */
+  readonly cache: ChunkCache;
+}
 
 export class KvPieces {
-  readonly #done: Uint8Array[] = [];
-  #piece: Buffer = Buffer.allocUnsafe(0);
-  #at = 0;
+  readonly #keysOnly: boolean;
+  readonly #modules: KvPiecesModules;
+  readonly #scan = new RowScan();
+  #done: Uint8Array[] = [];
+  /** The open chunk. */
+  #buffer: Buffer = noBytes;
+  #length = 0;
+  #rows: number[] = [];
+  #nextBytes = firstBytes;
+  /** A cached chunk that begins with the latest rows, and how many numbers of its `rows` those are. They follow the open chunk. */
+  #match: Chunk | undefined;
+  #matched = 0;
 
-  /** Adds the KeyValue of a scanned row, without its value if only keys are wanted. Returns the bytes it took. */
-  addRow(scan: RowScan, keysOnly: boolean): number {
-    if (!keysOnly) return this.#add(scan.row, 0, scan.kvEnd, scan.row, 0, 0);
-    return this.#add(scan.row, 0, scan.valueField, scan.row, scan.valueTo, scan.kvEnd);
+  constructor(options: { readonly keysOnly: boolean }, modules: KvPiecesModules) {
+    this.#keysOnly = options.keysOnly;
+    this.#modules = modules;
   }
 
-  add(kv: KeyValue): number {
-    const bytes = KeyValue.encode(kv);
-    return this.#add(bytes, 0, bytes.length, bytes, 0, 0);
-  }
-
-  /** All pieces; it must not be used any more. */
-  finish(): Uint8Array[] {
-    this.#close();
-    return this.#done;
-  }
-
-  /** Two parts of one message. */
-  #add(a: Uint8Array, aFrom: number, aTo: number, b: Uint8Array, bFrom: number, bTo: number): number {
-    const length = aTo - aFrom + bTo - bFrom;
-    if (this.#at + headBytesMax + length > this.#piece.length) {
-      this.#close();
-      this.#piece = Buffer.allocUnsafe(Math.max(pieceBytes, headBytesMax + length));
+  /** Adds the put at a position. Returns the bytes that it takes. */
+  add(main: number, sub: number): number {
+    if (this.#match !== undefined && !this.#isNext(this.#match, main, sub)) this.#endMatch();
+    // A chunk is not ended early for a cached one, or chunks would get ever smaller.
+    const mayEnd = this.#length === 0 || this.#length >= chunkBytes / 2;
+    if (this.#match === undefined && mayEnd) {
+      const cached = this.#modules.cache.find(main, sub);
+      if (cached !== undefined && this.#isNext(cached, main, sub)) this.#match = cached;
     }
-    this.#piece[this.#at++] = kvsTag;
+    return this.#match === undefined ? this.#read(main, sub) : this.#extendMatch(this.#match);
+  }
+
+  /** The chunks since the last call. They may be shared with other responses, and must not be changed. */
+  take(): Uint8Array[] {
+    this.#endMatch();
+    this.#close();
+    const done = this.#done;
+    this.#done = [];
+    return done;
+  }
+
+  #isNext({ rows }: Chunk, main: number, sub: number): boolean {
+    return rows[this.#matched] === main && rows[this.#matched + 1] === sub;
+  }
+
+  #extendMatch({ rows, bytes }: Chunk): number {
+    const start = this.#matched === 0 ? 0 : rows[this.#matched - 1]!;
+    this.#matched += 3;
+    const end = rows[this.#matched - 1]!;
+    if (this.#matched === rows.length) {
+      this.#close();
+      this.#done.push(bytes);
+      this.#match = undefined;
+      this.#matched = 0;
+    }
+    return end - start;
+  }
+
+  /** The cached chunk continues with other rows. Those that did match begin a new chunk. */
+  #endMatch(): void {
+    if (this.#match === undefined) return;
+    const { rows, bytes } = this.#match;
+    const length = rows[this.#matched - 1]!;
+    this.#close();
+    this.#reserve(length);
+    this.#length = asBuffer(bytes).copy(this.#buffer, 0, 0, length);
+    this.#rows = rows.slice(0, this.#matched);
+    this.#match = undefined;
+    this.#matched = 0;
+  }
+
+  #read(main: number, sub: number): number {
+    const kept = this.#modules.read(main, sub);
+    const row = asBuffer(kept instanceof Uint8Array ? kept : this.#encode(kept.kv));
+    const scan = this.#scan;
+    scan.scan(row);
+    const cutFrom = this.#keysOnly ? scan.valueField : scan.kvEnd;
+    const cutTo = this.#keysOnly ? scan.valueTo : scan.kvEnd;
+    const length = scan.kvEnd - (cutTo - cutFrom);
+    this.#reserve(headBytesMax + length);
+    const buffer = this.#buffer;
+    let at = this.#length;
+    buffer[at++] = kvsTag;
     let rest = length;
-    for (; rest > 0x7f; rest >>>= 7) this.#piece[this.#at++] = (rest & 0x7f) | 0x80;
-    this.#piece[this.#at++] = rest;
-    this.#at += asBuffer(a).copy(this.#piece, this.#at, aFrom, aTo);
-    this.#at += asBuffer(b).copy(this.#piece, this.#at, bFrom, bTo);
+    for (; rest > 0x7f; rest >>>= 7) buffer[at++] = (rest & 0x7f) | 0x80;
+    buffer[at++] = rest;
+    copyBytes(row, 0, cutFrom, buffer, at);
+    copyBytes(row, cutTo, scan.kvEnd, buffer, at + cutFrom);
+    this.#length = at + length;
+    this.#rows.push(main, sub, this.#length);
     return length;
   }
 
+  #encode(kv: KeyValue): Uint8Array {
+    return KeyValue.encode(this.#keysOnly ? withoutValue(kv) : kv);
+  }
+
+  /** Makes room in the open chunk, or begins the next. */
+  #reserve(bytes: number): void {
+    if (this.#length + bytes <= this.#buffer.length) return;
+    if (this.#length + bytes > chunkBytes) this.#close();
+    const buffer = Buffer.allocUnsafe(Math.max(this.#nextBytes, this.#length + bytes));
+    this.#buffer.copy(buffer, 0, 0, this.#length);
+    this.#buffer = buffer;
+    this.#nextBytes = Math.min(chunkBytes, 4 * buffer.length);
+  }
+
   #close(): void {
-    if (this.#at > 0) this.#done.push(this.#piece.subarray(0, this.#at));
-    this.#at = 0;
+    if (this.#length === 0) return;
+    const bytes = this.#buffer.subarray(0, this.#length);
+    if (this.#rows.length >= 3 * cachedRowsMin) this.#modules.cache.add({ bytes, rows: this.#rows });
+    this.#done.push(bytes);
+    this.#buffer = noBytes;
+    this.#length = 0;
+    this.#rows = [];
   }
 }

@@ -6,18 +6,11 @@
 import { KvError } from "../errors.ts";
 import { headerOf } from "../header.ts";
 import { type Interval, intervalOf } from "../interval.ts";
-import {
-  type KeyValue,
-  type RangeRequest,
-  type RangeResponse,
-  SortOrder,
-  SortTarget,
-} from "../wire/messages.ts";
+import { type RangeRequest, SortOrder, SortTarget } from "../wire/messages.ts";
 import type { Keyspace } from "./keyspace.ts";
-import { rangeSteps } from "./range.ts";
-import { hasRevisionFilter } from "./range-order.ts";
+import { type Collected, type Collector, collectSteps } from "./range.ts";
+import { hasRevisionFilter, selectSteps } from "./range-order.ts";
 import { countedPerStep, revisionOf } from "./range-walk.ts";
-import { withoutValue } from "./record.ts";
 
 /** Keys of the first piece. */
 const firstPieceKeys = 10;
@@ -26,7 +19,7 @@ const pieceBytes = 256 * 1024;
 const pieceKeysMax = 1000;
 
 /** Yields a piece, or nothing where the loop should have its turn first; the last piece is what it returns. */
-export type RangePieces = Generator<RangeResponse | undefined, RangeResponse>;
+export type RangePieces<Kv> = Generator<Collected<Kv> | undefined, Collected<Kv>>;
 
 /** Throws KvError `kv.unimplemented` for what cannot be streamed; the texts are etcd's. */
 export function checkRangeStream(request: RangeRequest): void {
@@ -39,50 +32,60 @@ export function checkRangeStream(request: RangeRequest): void {
 }
 
 /** A sort target without an order means ascending, as in Range. Nothing can be sent before all keys are sorted. */
-function* sortedPieces(keyspace: Keyspace, request: RangeRequest, present: number): RangePieces {
-  const whole = yield* rangeSteps(keyspace, request, present);
-  let kvs: KeyValue[] = [];
+function* sortedPieces<Kv>(
+  keyspace: Keyspace,
+  request: RangeRequest,
+  present: number,
+  collector: Collector<Kv>,
+): RangePieces<Kv> {
+  const isReadable = keyspace.reader(revisionOf(request, present));
+  const { places, more, count } = yield* selectSteps(keyspace, request, present);
   let bytes = 0;
-  for (const kv of whole.kvs) {
-    if (bytes >= pieceBytes || kvs.length === pieceKeysMax) {
-      yield { header: undefined, kvs, more: false, count: 0 };
-      kvs = [];
+  let keys = 0;
+  for (const { main, sub } of places) {
+    if (bytes >= pieceBytes || keys === pieceKeysMax) {
+      yield pieceOf(collector);
       bytes = 0;
+      keys = 0;
     }
-    kvs.push(kv);
-    bytes += kv.key.length + kv.value.length;
+    isReadable();
+    bytes += collector.add(main, sub);
+    keys++;
   }
-  return { ...whole, kvs };
+  return { header: headerOf(present), kvs: collector.take(), more, count };
 }
 
-export function* rangePieces(keyspace: Keyspace, request: RangeRequest, present: number): RangePieces {
-  if (request.count_only) return yield* rangeSteps(keyspace, request, present);
-  if (request.sort_target !== SortTarget.KEY) return yield* sortedPieces(keyspace, request, present);
+function pieceOf<Kv>(collector: Collector<Kv>): Collected<Kv> {
+  return { header: undefined, kvs: collector.take(), more: false, count: 0 };
+}
+
+export function* rangePieces<Kv>(
+  keyspace: Keyspace,
+  request: RangeRequest,
+  present: number,
+  collector: Collector<Kv>,
+): RangePieces<Kv> {
+  if (request.count_only) return yield* collectSteps(keyspace, request, present, collector);
+  if (request.sort_target !== SortTarget.KEY)
+    return yield* sortedPieces(keyspace, request, present, collector);
   const { high, low } = intervalOf(request.key, request.range_end);
   const revision = revisionOf(request, present);
   const isReadable = keyspace.reader(revision);
   const limit = request.limit > 0 ? request.limit : Number.POSITIVE_INFINITY;
   let count = 0;
   let rest: Interval | null = { low, high };
-  let kvs: KeyValue[] = [];
   while (rest !== null && count < limit) {
     isReadable();
     const keysMax = count === 0 ? firstPieceKeys : pieceKeysMax;
     let bytes = 0;
     const resume: string | null = keyspace.index.walkSome(rest, revision, keysMax, ({ main, sub }) => {
-      const { kv } = keyspace.read(main, sub);
-      kvs.push(request.keys_only ? withoutValue(kv) : kv);
-      bytes += kv.key.length + (request.keys_only ? 0 : kv.value.length);
+      bytes += collector.add(main, sub);
       count += 1;
       return count < limit && bytes < pieceBytes;
     });
     rest = resume === null ? null : { low: resume, high };
     if (rest === null || count >= limit) break;
-    if (kvs.length === 0) yield;
-    else {
-      yield { header: undefined, kvs, more: false, count: 0 };
-      kvs = [];
-    }
+    yield bytes === 0 ? undefined : pieceOf(collector);
   }
   let left = 0;
   for (let from: string | null = rest?.low ?? null; from !== null; ) {
@@ -92,5 +95,5 @@ export function* rangePieces(keyspace: Keyspace, request: RangeRequest, present:
     from = part.resume;
     if (from !== null) yield;
   }
-  return { header: headerOf(present), kvs, more: left > 0, count: count + left };
+  return { header: headerOf(present), kvs: collector.take(), more: left > 0, count: count + left };
 }

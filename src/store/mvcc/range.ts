@@ -8,19 +8,38 @@ import { toLatin1 } from "../../base/bytes.ts";
 import { finish, type Steps } from "../../base/steps.ts";
 import { KvError } from "../errors.ts";
 import { headerOf } from "../header.ts";
-import type { KeyValue, RangeRequest, RangeResponse, ResponseHeader } from "../wire/messages.ts";
+import type { KeyValue, RangeRequest, RangeResponse } from "../wire/messages.ts";
 import type { Keyspace } from "./keyspace.ts";
-import { KvPieces } from "./kv-pieces.ts";
 import { isNatural, isWanted, selectSteps } from "./range-order.ts";
 import { countSteps, eachSteps, revisionOf, type Take, walkSteps } from "./range-walk.ts";
 import { withoutValue } from "./record.ts";
 
-/** An answer whose `kvs` are encoded: pieces of a RangeResponse, each of whole fields. */
-export interface EncodedRange {
-  readonly header: ResponseHeader;
-  readonly kvs: readonly Uint8Array[];
-  readonly more: boolean;
-  readonly count: number;
+/** A RangeResponse whose `kvs` have the form that a `Collector` makes. */
+export interface Collected<Kv> extends Omit<RangeResponse, "kvs"> {
+  readonly kvs: Kv[];
+}
+
+/** Its `kvs` are chunks of a RangeResponse, each of whole fields. */
+export type EncodedRange = Collected<Uint8Array>;
+
+/** Gathers the key-values of a response, as objects (`decodedKvs`) or encoded (kv-pieces.ts). */
+export interface Collector<Kv> {
+  /** Adds the put at a position, and returns its size. */
+  add(main: number, sub: number): number;
+  /** What was added since the last call. */
+  take(): Kv[];
+}
+
+export function decodedKvs(keyspace: Keyspace, { keys_only }: RangeRequest): Collector<KeyValue> {
+  let kvs: KeyValue[] = [];
+  return {
+    add: (main, sub) => keyspace.collect(main, sub, keys_only, kvs),
+    take() {
+      const taken = kvs;
+      kvs = [];
+      return taken;
+    },
+  };
 }
 
 /** Throws `kv.future-revision` or `kv.compacted`; `present` is the newest revision that may be named. */
@@ -59,29 +78,20 @@ function rangeOne(keyspace: Keyspace, request: RangeRequest, present: number): R
 }
 
 /** The same in steps. */
-export function* rangeSteps(
-  keyspace: Keyspace,
-  request: RangeRequest,
-  present: number,
-): Steps<RangeResponse> {
-  const kvs: KeyValue[] = [];
-  const { count, more } = yield* takeSteps(keyspace, request, present, ({ main, sub }) =>
-    keyspace.collect(main, sub, request.keys_only, kvs),
-  );
-  return { header: headerOf(present), kvs, more, count };
+export function rangeSteps(keyspace: Keyspace, request: RangeRequest, present: number): Steps<RangeResponse> {
+  return collectSteps(keyspace, request, present, decodedKvs(keyspace, request));
 }
 
-/** The same with the key-values in encoded form. */
-export function* encodedRangeSteps(
+export function* collectSteps<Kv>(
   keyspace: Keyspace,
   request: RangeRequest,
   present: number,
-): Steps<EncodedRange> {
-  const pieces = new KvPieces();
+  collector: Collector<Kv>,
+): Steps<Collected<Kv>> {
   const { count, more } = yield* takeSteps(keyspace, request, present, ({ main, sub }) =>
-    keyspace.encode(main, sub, request.keys_only, pieces),
+    collector.add(main, sub),
   );
-  return { header: headerOf(present), kvs: pieces.finish(), more, count };
+  return { header: headerOf(present), kvs: collector.take(), more, count };
 }
 
 /** Gives what the answer consists of to `take`, in order. */

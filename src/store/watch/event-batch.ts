@@ -70,6 +70,19 @@ export class EventBatch {
     return grown;
   }
 
+  /** The revision of its last event. It must not be empty. */
+  get lastRevision(): number {
+    return this.last!.event.kv!.mod_revision;
+  }
+
+  /** Its events from `revision` on. */
+  since(revision: number): EventBatch {
+    const later = this.shared().filter(({ event }) => event.kv!.mod_revision >= revision);
+    return later.length === this.length
+      ? this
+      : later.reduce((batch, event) => batch.with(event), EventBatch.empty());
+  }
+
   get events(): Event[] {
     this.cachedEvents ??= this.shared().map((shared) => shared.event);
     return this.cachedEvents;

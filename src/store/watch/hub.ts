@@ -9,8 +9,8 @@
  * lost, doubled or reordered on the way, and a revision is never split. A waiting stream holds no events; only a watcher
  * for which something came up has to read again.
  *
- * A revision that many watch is offered in several turns (offer.ts). The cursor stands before it meanwhile, and nobody
- * becomes synced below it: lagging watchers wait for its end, and a new one that begins with it lags.
+ * The revisions behind the cursor are offered together, in several turns if many watch them (offer.ts). The cursor stands before them
+ * meanwhile, and no watcher becomes synced below them: lagging watchers wait for the offer's end, and a new one that begins within it lags.
  */
 import type { KvError, WatchSink } from "../kv.ts";
 import type { Keyspace } from "../mvcc/keyspace.ts";
@@ -18,7 +18,9 @@ import { catchUp } from "./catch-up.ts";
 import { EventHistory } from "./event-history.ts";
 import { LateOffer } from "./late-offer.ts";
 import { Offer } from "./offer.ts";
+import { OfferPace } from "./offer-pace.ts";
 import type { WatchPermit } from "./permit.ts";
+import type { RevisionEvents } from "./revision-events.ts";
 import { checkWatchers, Stream, type StreamHost } from "./stream.ts";
 import type { Watcher } from "./watcher.ts";
 import { WatcherGroups } from "./watcher-groups.ts";
@@ -47,8 +49,11 @@ export class WatchHub implements StreamHost {
   #cursor: number;
   /** Watchers that are still to be asked whether they may go on (permit.ts). Nothing is delivered meanwhile. */
   #checks: Iterator<void> | null = null;
-  /** Of revision cursor + 1, while not everybody has had a turn. */
+  /** From revision cursor + 1 on, until every watcher has had its turn. */
   #offer: Offer | null = null;
+  readonly #pace = new OfferPace();
+  /** The time of the current pump. */
+  #now = 0;
   /** Of a wide revision that some who lag have come to. */
   #lateOffer: LateOffer | null = null;
 
@@ -81,6 +86,22 @@ export class WatchHub implements StreamHost {
     return this.#lagging.size;
   }
 
+  /** When `pump` has work again although it returned false, or null. */
+  get resumeAt(): number | null {
+    return this.#isPaused && this.#cursor < this.revision ? this.#pace.resumeAt : null;
+  }
+
+  /** Whether compaction would remove revisions, or previous values, that the synced watchers are still to get. */
+  get isBeforeCompaction(): boolean {
+    return this.#cursor < this.#keyspace.compactRevision;
+  }
+
+  /** Revisions wait only while they are in memory and not compacted, so that a pause cannot cost a watcher its history. */
+  get #isPaused(): boolean {
+    if (this.#offer !== null || this.#now >= this.#pace.resumeAt) return false;
+    return this.#keyspace.remembers(this.#cursor + 1) && !this.isBeforeCompaction;
+  }
+
   open(sink: WatchSink, permit?: WatchPermit): Stream {
     const options = {
       answersPendingMax: this.#options.watchAnswersPendingMax,
@@ -96,14 +117,15 @@ export class WatchHub implements StreamHost {
   }
 
   /** Delivers up to about `budget` events to each side. True if there is more to do now. */
-  pump(budget: number): boolean {
+  pump(budget: number, now: number): boolean {
+    this.#now = now;
     if (!this.#checked(budget)) return true;
     this.#passCursor(budget);
     if (this.#offer === null) {
       this.#advanceLate(budget);
       this.#serveBusy(budget);
     }
-    if (this.#cursor < this.revision || this.#lateOffer !== null) return true;
+    if ((this.#cursor < this.revision && !this.#isPaused) || this.#lateOffer !== null) return true;
     for (const stream of this.#busy) if (this.#hasWork(stream)) return true;
     return false;
   }
@@ -156,7 +178,7 @@ export class WatchHub implements StreamHost {
   }
 
   admit(stream: Stream, watcher: Watcher): void {
-    if (watcher.next > (this.#offer?.main ?? this.#cursor)) this.#sync(stream, watcher);
+    if (watcher.next > (this.#offer?.last ?? this.#cursor)) this.#sync(stream, watcher);
     else this.#fallBehind(stream, watcher, watcher.next);
   }
 
@@ -186,8 +208,9 @@ export class WatchHub implements StreamHost {
     let spent = 0;
     while (this.#offer === null && this.#cursor < this.revision && spent < budget) {
       spent += 1;
-      if (this.#isWatched(this.#cursor + 1)) spent += this.#advance(this.#offerNext(), budget - spent);
-      else this.#cursor += 1;
+      if (!this.#isWatched(this.#cursor + 1)) this.#cursor += 1;
+      else if (this.#isPaused) return;
+      else spent += this.#advance(this.#offerNext(), budget - spent);
     }
   }
 
@@ -199,7 +222,17 @@ export class WatchHub implements StreamHost {
   #offerNext(): Offer {
     // Only lagging watchers read a revision twice. In a quiet store, each kept revision would pin its own 64 KiB slab of Node's buffer pool.
     if (this.#lagging.size === 0) this.#history.clear();
-    return new Offer(this.#history.begin(this.#cursor + 1), { watchers: this.#synced });
+    const through = this.revision;
+    const following = (main: number): RevisionEvents | null => this.#watchedAfter(main, through);
+    return new Offer(this.#history.begin(this.#cursor + 1), { watchers: this.#synced, following });
+  }
+
+  /** Only revisions in memory are merged. That bounds the search, and compaction cannot have removed them. */
+  #watchedAfter(main: number, through: number): RevisionEvents | null {
+    for (let next = main + 1; next <= through && this.#keyspace.remembers(next); next++) {
+      if (this.#isWatched(next)) return this.#history.begin(next);
+    }
+    return null;
   }
 
   /** One at a time: others wait for theirs. */
@@ -219,9 +252,11 @@ export class WatchHub implements StreamHost {
   /** Goes on with an offer. Returns the work it was. */
   #advance(offer: Offer, budget: number): number {
     this.#offer = offer;
-    const work = offer.advance(budget, (stream, watcher) => this.#fallBehind(stream, watcher, offer.main));
+    const before = offer.responses;
+    const work = offer.advance(budget, (stream, watcher) => this.#fallBehind(stream, watcher, offer.first));
+    this.#pace.sent(offer.responses - before, this.#now);
     if (offer.isOver) {
-      this.#cursor = offer.main;
+      this.#cursor = offer.last;
       this.#offer = null;
     }
     return work;

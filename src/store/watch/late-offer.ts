@@ -31,7 +31,7 @@ export class LateOffer {
     if (!this.#offer.isOver) return null;
     const served = this.#watchers.all().filter(([watcher]) => !watcher.gone);
     for (const [watcher] of served) {
-      watcher.next = this.#offer.main + 1;
+      watcher.next = this.#offer.last + 1;
       watcher.beforeWide = false;
     }
     return served;

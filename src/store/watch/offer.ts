@@ -1,10 +1,10 @@
 /**
- * One revision on its way to the watchers that want it, in slices: a revision of many changes, or ten thousand watchers
- * of one key, must not hold up a heartbeat. First its changes are read, if they are not in memory, and matched against the groups of watchers, then each watcher
- * has its turn: it gets the whole revision or falls behind. The hub's cursor passes the revision when everybody had a turn.
+ * Consecutive revisions on their way to the watchers that want them, in slices: a revision of many changes, or ten thousand watchers of one
+ * key, must not hold up a heartbeat. First the changes are read and matched against the groups of watchers. Then each watcher gets its events
+ * in one response, or falls behind. The hub's cursor passes the revisions when every watcher has had its turn.
  *
- * Watchers come and go between slices. One that comes is synced only if it begins behind this revision, and is passed over. Those who lag
- * have offers of their own (late-offer.ts).
+ * Watchers come and go between slices. A new one is synced only if it begins after `last`. Lagging watchers have offers of their own
+ * (late-offer.ts).
  */
 import { rowsPerStep } from "../mvcc/keyspace.ts";
 import { EventBatch } from "./event-batch.ts";
@@ -19,44 +19,73 @@ const largeChanges = 1000;
 const encodedAtOnce = 64;
 /** Events of one response that count as one more unit of work. */
 const eventsPerUnit = 16;
+/** No further revision joins an offer whose events have this size, so merging cannot take a response far beyond a client's limit. */
+const mergedBytesMax = 64 * 1024;
 
 type FallBehind = (stream: Stream, watcher: Watcher) => void;
 
+export interface OfferModules {
+  readonly watchers: WatcherGroups;
+  /** The next revision after `main` that may join the offer, or null. */
+  readonly following?: (main: number) => RevisionEvents | null;
+}
+
 export class Offer {
-  readonly main: number;
-  /** Everybody had a turn. */
+  readonly first: number;
+  /** Every watcher has had its turn. */
   isOver = false;
-  private readonly revision: RevisionEvents;
+  /** Responses sent so far. */
+  responses = 0;
   private readonly watchers: WatcherGroups;
+  private readonly following: OfferModules["following"];
+  /** The revision that is being matched, or else the last one. */
+  private revision: RevisionEvents;
   /** The change to match next. */
   private sub = 0;
+  private isMatched = false;
+  /** Of the events of the revisions that are matched. */
+  private bytes = 0;
   private readonly start: EventBatch = EventBatch.empty();
   private readonly matched = new Map<WatcherGroup, EventBatch>();
   private groups: Iterator<[WatcherGroup, EventBatch]> | null = null;
   private members: Iterator<[Watcher, Stream]> | null = null;
   private batch: EventBatch = this.start;
 
-  constructor(revision: RevisionEvents, modules: { readonly watchers: WatcherGroups }) {
-    this.main = revision.main;
+  constructor(revision: RevisionEvents, modules: OfferModules) {
+    this.first = revision.main;
     this.revision = revision;
     this.watchers = modules.watchers;
+    this.following = modules.following;
+  }
+
+  /** Grows while changes are matched. */
+  get last(): number {
+    return this.revision.main;
   }
 
   /**
-   * Goes on for about `budget` units: a change read, a match, or a response; one at least. Whose stream is waiting goes to `fallBehind`.
-   * Returns the units it was. Sinks may change the state of streams meanwhile, but not call this.
+   * Goes on for about `budget` units: a change read, a match, or a response; one at least. A watcher whose stream is waiting goes to
+   * `fallBehind`. Returns the units spent. Sinks may change the state of streams meanwhile, but not call this.
    */
   advance(budget: number, fallBehind: FallBehind): number {
     const limit = Math.max(1, budget);
     let work = 0;
-    while (!this.revision.readOn()) {
-      work += rowsPerStep;
-      if (work >= limit) return work;
-    }
-    while (work < limit && this.sub < this.revision.changes.length) work += this.match(this.sub++);
-    if (this.sub < this.revision.changes.length) return work;
+    while (work < limit && !this.isMatched) work += this.matchNext();
     while (work < limit && !this.isOver) work += this.turn(fallBehind);
     return work;
+  }
+
+  private matchNext(): number {
+    const { revision } = this;
+    if (!revision.readOn()) return rowsPerStep;
+    if (this.sub < revision.changes.length) return this.match(this.sub++);
+    this.bytes += revision.eventBytes;
+    const next = this.bytes < mergedBytesMax ? this.following?.(revision.main) : null;
+    if (next) {
+      this.revision = next;
+      this.sub = 0;
+    } else this.isMatched = true;
+    return 0;
   }
 
   private match(sub: number): number {
@@ -78,11 +107,13 @@ export class Offer {
     const next = this.members?.next();
     if (next === undefined || next.done) return this.nextGroup();
     const [watcher, stream] = next.value;
-    if (watcher.gone || watcher.next > this.main) return 1;
+    if (watcher.gone || watcher.next > this.batch.lastRevision) return 1;
     if (stream.flush()) {
-      // Before the delivery, during which anything may be asked: this revision is its own business no more.
-      watcher.next = this.main + 1;
-      stream.deliver(watcher, this.batch, this.main);
+      const batch = watcher.next > this.first ? this.batch.since(watcher.next) : this.batch;
+      // Set before the delivery, because the sink may act on the stream.
+      watcher.next = this.last + 1;
+      this.responses++;
+      stream.deliver(watcher, batch, batch.lastRevision);
     } else if (!watcher.gone) fallBehind(stream, watcher);
     return 1 + Math.floor(this.batch.length / eventsPerUnit);
   }

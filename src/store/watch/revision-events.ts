@@ -6,13 +6,15 @@
 import type { Steps } from "../../base/steps.ts";
 import type { Keyspace } from "../mvcc/keyspace.ts";
 import type { Change } from "../mvcc/record.ts";
-import { EventType } from "../wire/messages.ts";
+import { EventType, type KeyValue } from "../wire/messages.ts";
 import { SharedEvent } from "./event-batch.ts";
 
 export class RevisionEvents {
   readonly main: number;
   /** In order; none before it is whole. */
   changes: readonly Change[];
+  /** The size of the events that were made so far, about. */
+  eventBytes = 0;
   /** Null once it is whole. */
   #reading: Steps<readonly Change[]> | null = null;
   readonly #keyspace: Keyspace;
@@ -55,10 +57,13 @@ export class RevisionEvents {
 
   #make(change: Change, withPrevious: boolean): SharedEvent {
     const prev_kv = withPrevious ? this.#keyspace.before(change.name, this.main)?.kv : undefined;
-    return new SharedEvent({
-      type: change.deleted ? EventType.DELETE : EventType.PUT,
-      kv: change.kv,
-      prev_kv,
-    });
+    const { kv } = change;
+    this.eventBytes += bytesOf(kv) + (prev_kv ? bytesOf(prev_kv) : 0);
+    return new SharedEvent({ type: change.deleted ? EventType.DELETE : EventType.PUT, kv, prev_kv });
   }
+}
+
+/** With an allowance for its numbers and tags. */
+function bytesOf({ key, value }: KeyValue): number {
+  return key.length + value.length + 32;
 }

@@ -25,6 +25,7 @@ const manyPairs = 32;
 /** Tags of the fields that hold a nested message, length-delimited. */
 const opTag = { range: 0x0a, deleteRange: 0x1a, txn: 0x22 } as const;
 const responsesTag = 0x1a;
+const streamedRangeTag = 0x0a;
 
 export function hasManyPairs({ responses }: TxnResponse): boolean {
   for (const { response_range, response_delete_range, response_txn } of responses) {
@@ -93,8 +94,13 @@ function* pairPieces(kvs: readonly KeyValue[], encode: (some: KeyValue[]) => Uin
   return pieces;
 }
 
+/** The RangeStreamResponse around an encoded RangeResponse. */
+export function streamedRange(range: readonly Uint8Array[]): Pieces {
+  return nested(streamedRangeTag, range);
+}
+
 /** A field with its tag and length in front. */
-function nested(tag: number, pieces: Pieces): Pieces {
+function nested(tag: number, pieces: readonly Uint8Array[]): Pieces {
   const front = [tag];
   let rest = pieces.reduce((sum, piece) => sum + piece.length, 0);
   for (; rest > 0x7f; rest = Math.floor(rest / 128)) front.push((rest & 0x7f) | 0x80);

@@ -40,6 +40,7 @@ export function guardedKv(modules: GuardedKvModules): Required<KvClient> {
   return {
     range: (request, options) => kv.range(request, options),
     startRange: (request, options, reply) => kv.startRange(request, options, reply),
+    encodedRangeStream: (request, options) => kv.encodedRangeStream(request, options),
     rangeStream: (request, options) => kv.rangeStream(request, options),
     put: (request, options) => (touchesRecords(request) ? reserved() : kv.put(request, options)),
     startPut: (request, options, reply) =>

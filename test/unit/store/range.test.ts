@@ -89,6 +89,44 @@ function stream(world: StoreWorld, asked: wire.RangeRequest): wire.RangeResponse
   }
 }
 
+test("lists that share cached chunks say what a plain range says, whatever is written between them", async (t) => {
+  const key = fc.nat(150).map((at) => Buffer.from(`k${String(at).padStart(3, "0")}`));
+  const step = fc.oneof(
+    fc.record({ put: key, bytes: fc.constantFrom(0, 10, 3000, 70_000) }),
+    fc.record({ remove: key }),
+    fc.record({
+      from: fc.oneof(fc.constant(Buffer.from("k")), key),
+      keys_only: fc.boolean(),
+      limit: fc.nat(200),
+      back: fc.nat(3),
+    }),
+  );
+  let shared = 0;
+  fc.assert(
+    fc.property(fc.array(step, { minLength: 20, maxLength: 40 }), (steps) => {
+      const world = new StoreWorld(tiny);
+      for (let at = 0; at < 150; at += 2) put(world, `k${String(at).padStart(3, "0")}`, `${at}`.padEnd(3000));
+      const seen = new Set<Uint8Array>();
+      for (const [at, each] of steps.entries()) {
+        if ("put" in each) put(world, each.put.toString(), `${at}`.padEnd(each.bytes));
+        else if ("remove" in each)
+          world.done("delete-range", wire.DeleteRangeRequest.create({ key: each.remove }));
+        else {
+          const { from, back, ...init } = each;
+          const asked = request({ ...init, key: from, revision: world.store.revision - back });
+          const { kvs, more, count } = finish(world.store.encodedRangeSteps(asked));
+          if (text({ kvs: joined(kvs).kvs, more, count }) !== text(world.store.range(asked))) return false;
+          shared += kvs.filter((chunk) => seen.has(chunk)).length;
+          for (const chunk of kvs) seen.add(chunk);
+        }
+      }
+      return true;
+    }),
+    { numRuns: repetitions(30) },
+  );
+  t.ok(shared > 20, `${shared} chunks were shared`);
+});
+
 test("what is applied, compacted and written between two steps does not show", async (t) => {
   const world = wide();
   const { revision } = world.store;

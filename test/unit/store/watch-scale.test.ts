@@ -61,6 +61,7 @@ test("whoever is shown the same gets the same bytes, whatever its stream and int
   }
   world.pumpAll();
   put(world, "k0", "1");
+  world.pumpAll();
   put(world, "k0", "2");
   world.pumpAll();
   const kinds = new Set<Uint8Array>();
@@ -120,8 +121,10 @@ test("ten thousand watchers that compaction overtook are told so, and the stream
   world.pumpAll();
   // The client stops reading at the first event; everybody else falls behind.
   heard.room = 1;
-  for (let at = 0; at < 5; at++) put(world, "k", String(at));
-  world.pumpAll();
+  for (let at = 0; at < 5; at++) {
+    put(world, "k", String(at));
+    world.pumpAll();
+  }
   world.done("compact", wire.CompactionRequest.create({ revision: 5 }));
   world.pumpAll();
   t.equal(events(heard).length, 1);
@@ -168,6 +171,7 @@ test("progress never overtakes what was not delivered", async (t) => {
   world.pumpAll();
   heard.room = 1;
   put(world, "a");
+  world.pumpAll();
   put(world, "b");
   heard.stream.requestProgress();
   world.pumpAll();

@@ -302,12 +302,12 @@ test("a revision that many watch is delivered in slices, to each of them whole a
   });
   world.pumpAll();
   put(world, "k");
-  put(world, "k");
   let most = 0;
   while (delivered < count) {
     const before = delivered;
     t.ok(world.pump(1000), "there is more to do");
     most = Math.max(most, delivered - before);
+    if (before === 0) put(world, "k");
   }
   t.equal(most, 1000, "one budget a turn");
   t.equal(delivered, count, "the next revision waits for its own turn");
@@ -322,6 +322,72 @@ test("a revision that many watch is delivered in slices, to each of them whole a
   heard.delete("0/100");
   t.equal(heard.size, count - 1);
   t.ok([...heard.values()].every((events) => events === 2));
+});
+
+const revisionsOf = (got: wire.WatchResponse[]) =>
+  got
+    .filter(({ events }) => events.length > 0)
+    .map(({ watch_id, header, events }) => [
+      watch_id,
+      header!.revision,
+      events.map(({ kv }) => kv!.mod_revision),
+    ]);
+
+test("revisions that wait together share a response, from each watcher's start on", async (t) => {
+  const { world, stream, got } = listening();
+  stream.create({ key: Buffer.from("a") });
+  stream.create({ key: Buffer.from("a"), start_revision: 4 });
+  stream.create({ key: Buffer.from("b") });
+  for (const key of "abaca") put(world, key);
+  world.pumpAll();
+  t.same(revisionsOf(got), [
+    [0, 6, [2, 4, 6]],
+    [1, 6, [4, 6]],
+    [2, 3, [3]],
+  ]);
+});
+
+test("large values and large previous values are not merged", async (t) => {
+  const { world, stream, got } = listening();
+  for (const key of "abc") put(world, key, "x".repeat(100_000));
+  stream.create({ ...everything, prev_kv: true });
+  for (const key of "abc") put(world, key);
+  world.pumpAll();
+  t.same(revisionsOf(got), [
+    [0, 5, [5]],
+    [0, 6, [6]],
+    [0, 7, [7]],
+  ]);
+});
+
+test("after many responses the next revisions wait, and after few they do not", async (t) => {
+  const afterTwoPuts = (watchers: number) => {
+    const { world, stream, got } = listening();
+    for (let i = 0; i < watchers; i++) stream.create({ key: Buffer.from("k"), prev_kv: true });
+    world.pumpAll();
+    for (const value of "12") {
+      got.length = 0;
+      put(world, "k", value);
+      while (world.pump(1000, 0));
+    }
+    return { world, got };
+  };
+  t.equal(afterTwoPuts(100).got.length, 100);
+
+  const { world, got } = afterTwoPuts(1000);
+  t.equal(got.length, 0);
+  t.type(world.store.pumpAt, "number", "the store says when to go on");
+  put(world, "k", "3");
+  while (world.pump(1000, 20));
+  t.same(revisionsOf(got).at(-1), [999, 4, [3, 4]]);
+  t.equal(world.store.pumpAt, null);
+
+  const compacted = afterTwoPuts(1000);
+  put(compacted.world, "k", "3");
+  compacted.world.done("compact", wire.CompactionRequest.create({ revision: 4 }));
+  while (compacted.world.pump(1, 0));
+  const previous = compacted.got.at(-1)!.events.map(({ prev_kv }) => Buffer.from(prev_kv!.value).toString());
+  t.same(previous, ["1", "2"], "a compaction ends the wait, and removes nothing before the delivery");
 });
 
 test("a stream with many watchers catches up in slices too", async (t) => {
@@ -503,8 +569,10 @@ test("delivered events are kept only while a watcher lags", async (t: Test) => {
     const slow = world.store.openWatch({ deliver: () => !lags, closed: () => {} });
     for (const each of [stream, slow]) each.create(everything);
     world.pumpAll();
-    for (const key of ["a", "b", "c"]) put(world, key);
-    world.pumpAll();
+    for (const key of ["a", "b", "c"]) {
+      put(world, key);
+      world.pumpAll();
+    }
     const delivered = got.flatMap(({ events }) => events);
     got.length = 0;
     stream.create({ ...everything, start_revision: 2 });

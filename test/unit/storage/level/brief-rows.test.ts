@@ -38,7 +38,7 @@ test("a start that takes the rows of the audit has the state that level gives", 
         { ...commandOf(random, store), requestId: BigInt(i), wallMs: 0 } as Command,
         writes,
       );
-      while (random.chance(0.3) && store.pump(50, writes));
+      while (random.chance(0.3) && store.pump(50, writes, 0));
       storage.write(writes, store.appliedIndex);
       if (random.chance(0.02)) await storage.flush();
     }
@@ -61,7 +61,7 @@ test("rows taken along while a database is received are what it holds", async (t
     const writes: StoreWrite[] = [];
     const command = { ...commandOf(random, store), requestId: BigInt(i), wallMs: 0 } as Command;
     store.apply(Index(i + 1), command, writes);
-    while (store.pump(50, writes));
+    while (store.pump(50, writes, 0));
     source.write(writes, store.appliedIndex);
   }
   const { appliedIndex, chunks } = await source.snapshotChunks();

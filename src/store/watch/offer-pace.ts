@@ -1,0 +1,22 @@
+/**
+ * Spaces the offers of a hub. A response costs a client about ten times as much as one more event in it. So after many responses the next
+ * offer waits, and the revisions of that time share one response per watcher. Few responses cause no wait.
+ *
+ *     1,000 watchers of one key: the first put is delivered at once, and later ones together every 20 ms
+ */
+
+const responseMs = 0.02;
+/** The responses that fit in this time may follow each other without a wait. */
+const burstMs = 5;
+/** The interval at which etcd serves watchers that are behind. */
+const waitMsMax = 100;
+
+export class OfferPace {
+  /** No offer begins before this time. */
+  resumeAt: number = Number.NEGATIVE_INFINITY;
+
+  sent(responses: number, now: number): void {
+    const from = Math.max(this.resumeAt, now - burstMs);
+    this.resumeAt = Math.min(from + responses * responseMs, now + waitMsMax);
+  }
+}
