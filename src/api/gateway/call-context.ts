@@ -19,7 +19,7 @@ export interface CallContext {
   readonly observer: GrpcObserver;
   readonly logger: Logger;
   /** The call is over. */
-  done(call: GatewayCall): void;
+  done(id: number): void;
 }
 
 /** A call in progress, as the gateway keeps it. */

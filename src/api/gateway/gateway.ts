@@ -6,7 +6,8 @@
 import type { IncomingHttpHeaders } from "node:http";
 import type { Socket } from "node:net";
 import { Instant } from "../../base/ids.ts";
-import type { Clock, Logger } from "../../base/ports.ts";
+import type { Clock, Logger, Timer } from "../../base/ports.ts";
+import { ShortLivedMap } from "../../base/short-lived-map.ts";
 import { ownTurn, type TurnBudget } from "../../base/turn-budget.ts";
 import { GrpcCode } from "../../store/wire/grpc-code.ts";
 import { statusTable } from "../../store/wire/status.ts";
@@ -52,7 +53,8 @@ export class Gateway implements CallContext {
   readonly #methods: GrpcMethods;
   readonly #clock: Clock;
   readonly #txnElementsMax: number;
-  readonly #calls = new Map<GatewayCall, (() => void) | undefined>();
+  readonly #calls = new ShortLivedMap<number, { call: GatewayCall; deadline: Timer | undefined }>();
+  #callCount = 0;
 
   constructor(
     options: {
@@ -100,11 +102,13 @@ export class Gateway implements CallContext {
       carrier.fail({ code: GrpcCode.INVALID_ARGUMENT, message: `invalid grpc-timeout: ${timeout}` }, "call");
       return;
     }
+    const id = ++this.#callCount;
     const call =
       method.kind === "unary"
-        ? new UnaryCall({ route, method, metadata }, modules)
-        : new StreamCall({ route, method, metadata }, modules);
-    this.#calls.set(call, timeoutMs === undefined ? undefined : this.#expire(call, timeoutMs));
+        ? new UnaryCall({ id, route, method, metadata }, modules)
+        : new StreamCall({ id, route, method, metadata }, modules);
+    const deadline = timeoutMs === undefined ? undefined : this.#expire(call, timeoutMs);
+    this.#calls.set(id, { call, deadline });
     carrier.start(call);
     if (call instanceof StreamCall) call.begin();
   }
@@ -113,26 +117,25 @@ export class Gateway implements CallContext {
     return { bytesMax: this.jsonBytesMax, elementsMax: rpc === txnRpc ? this.#txnElementsMax : elementsMax };
   }
 
-  done(call: GatewayCall): void {
-    this.#calls.get(call)?.();
-    this.#calls.delete(call);
+  done(id: number): void {
+    this.#calls.get(id)?.deadline?.cancel();
+    this.#calls.delete(id);
   }
 
   /** Ends all streams, since a server that stops does not wait for them; unary calls may finish. */
   close(): void {
     const { grpc, text } = statusTable["kv.stopped"];
-    for (const call of this.#calls.keys()) call.stop({ code: grpc, message: text ?? "" });
+    for (const { call } of this.#calls.values()) call.stop({ code: grpc, message: text ?? "" });
   }
 
   /** Ends the open writes, because their connections are about to be closed. */
   force(): void {
-    for (const call of this.#calls.keys()) if (call.mayHaveWritten) call.end(connectionClosing);
+    for (const { call } of this.#calls.values()) if (call.mayHaveWritten) call.end(connectionClosing);
   }
 
-  #expire(call: GatewayCall, timeoutMs: number): () => void {
-    const timer = this.#clock.at(Instant(this.#clock.now() + timeoutMs), () => {
+  #expire(call: GatewayCall, timeoutMs: number): Timer {
+    return this.#clock.at(Instant(this.#clock.now() + timeoutMs), () => {
       call.end(deadlineStatus(call.mayHaveWritten === true));
     });
-    return () => timer.cancel();
   }
 }

@@ -7,7 +7,8 @@ export function metadataOf(
   client: Pick<Metadata, "address" | "certificateUser"> = {},
 ): Metadata {
   return {
-    ...client,
+    address: client.address,
+    certificateUser: client.certificateUser,
     get(name) {
       const value =
         (name === "authorization" ? headers.authorization : undefined) ?? headers[`grpc-metadata-${name}`];

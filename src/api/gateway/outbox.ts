@@ -16,81 +16,81 @@ export interface OutboxModules {
 }
 
 export class Outbox {
-  readonly #modules: OutboxModules;
-  #answers: Iterator<string>[] = [];
-  #turn: NodeJS.Immediate | undefined;
+  private readonly modules: OutboxModules;
+  private answers: Iterator<string>[] = [];
+  private turn: NodeJS.Immediate | undefined;
   /** The client takes no more. */
-  #held = false;
+  private held = false;
   /** Somebody was told to wait. */
-  #awaited = false;
-  #emptied: (() => void) | undefined;
+  private awaited = false;
+  private emptied: (() => void) | undefined;
 
   constructor(modules: OutboxModules) {
-    this.#modules = modules;
+    this.modules = modules;
   }
 
   /** Takes an answer, which may throw while it is made. False: wait for `drained`. */
   add(answer: Iterator<string>): boolean {
-    this.#answers.push(answer);
-    if (this.#answers.length === 1 && !this.#held) this.#slice();
-    this.#awaited = this.#held || this.#answers.length > 0;
-    return !this.#awaited;
+    this.answers.push(answer);
+    if (this.answers.length === 1 && !this.held) this.slice();
+    this.awaited = this.held || this.answers.length > 0;
+    return !this.awaited;
   }
 
   /** Calls `then` once everything has been sent, at once if it has. Nothing may be added after this. */
   close(then: () => void): void {
-    if (this.#answers.length === 0) then();
-    else this.#emptied = then;
+    if (this.answers.length === 0) then();
+    else this.emptied = then;
   }
 
   /** The client took what was sent. */
   resume(): void {
-    this.#held = false;
-    if (this.#answers.length > 0) this.#later();
-    else this.#settle();
+    this.held = false;
+    if (this.answers.length > 0) this.later();
+    else this.settle();
   }
 
   /** The client is gone. */
   discard(): void {
-    if (this.#turn) clearImmediate(this.#turn);
-    this.#turn = undefined;
-    this.#answers = [];
-    this.#emptied = undefined;
-    this.#awaited = false;
+    if (this.turn) clearImmediate(this.turn);
+    this.turn = undefined;
+    this.answers = [];
+    this.emptied = undefined;
+    this.awaited = false;
   }
 
-  #later(): void {
-    this.#turn ??= setImmediate(() => {
-      this.#turn = undefined;
-      this.#slice();
-      this.#settle();
+  private later(): void {
+    this.turn ??= setImmediate(() => {
+      this.turn = undefined;
+      this.slice();
+      this.settle();
     });
   }
 
   /** The next part of the first answer; a turn for everybody else comes before the part after it. */
-  #slice(): void {
-    const answer = this.#answers[0];
+  private slice(): void {
+    const answer = this.answers[0];
     if (answer === undefined) return;
     try {
       const { text, done } = nextSlice(answer);
-      if (done) this.#answers.shift();
-      this.#held = !this.#modules.send(text, done);
+      if (done) this.answers.shift();
+      this.held = !this.modules.send(text, done);
     } catch (error) {
       this.discard();
-      this.#modules.broken();
+      this.modules.broken();
       throw error;
     }
-    if (this.#answers.length > 0 && !this.#held) this.#later();
+    if (this.answers.length > 0 && !this.held) this.later();
   }
 
-  #settle(): void {
-    if (this.#answers.length > 0) return;
-    const emptied = this.#emptied;
-    this.#emptied = undefined;
+  private settle(): void {
+    if (this.answers.length > 0) return;
+    const emptied = this.emptied;
+    this.emptied = undefined;
     emptied?.();
-    if (this.#held || !this.#awaited) return;
-    this.#awaited = false;
-    this.#modules.drained();
+    if (this.held || !this.awaited) return;
+    this.awaited = false;
+    this.modules.drained();
   }
 }
 

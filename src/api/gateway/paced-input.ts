@@ -17,59 +17,60 @@ export interface InputSink {
   readonly isClosed: boolean;
 }
 
-export class PacedInput {
-  readonly #turns: InputTurns;
-  readonly #source: InputSource;
-  readonly #sink: InputSink;
-  readonly #reader: InputReader;
+export class PacedInput implements InputReader {
+  private readonly turns: InputTurns;
+  private readonly source: InputSource;
+  private readonly sink: InputSink;
   /** Chunks that wait for their turn. */
-  #waiting = 0;
-  #isHeld = false;
-  #hasEnded = false;
+  private waiting = 0;
+  private isHeld = false;
+  private hasEnded = false;
 
   constructor(modules: { turns: InputTurns; source: InputSource; sink: InputSink }) {
     const { turns, source, sink } = modules;
-    this.#turns = turns;
-    this.#source = source;
-    this.#sink = sink;
-    this.#reader = {
-      take: (chunk) => sink.take(chunk),
-      get isClosed() {
-        return sink.isClosed;
-      },
-      pause: () => this.#wait(),
-      resume: () => this.#handled(),
-    };
+    this.turns = turns;
+    this.source = source;
+    this.sink = sink;
   }
 
   read(chunk: Buffer): void {
-    this.#turns.read(this.#reader, chunk);
+    this.turns.read(this, chunk);
   }
 
   end(): void {
-    if (this.#waiting === 0) this.#sink.ended();
-    else this.#hasEnded = true;
+    if (this.waiting === 0) this.sink.ended();
+    else this.hasEnded = true;
   }
 
   /** The call wants no more for now. */
   hold(): void {
-    this.#isHeld = true;
-    this.#source.pause();
+    this.isHeld = true;
+    this.source.pause();
   }
 
   release(): void {
-    this.#isHeld = false;
-    if (this.#waiting === 0) this.#source.resume();
+    this.isHeld = false;
+    if (this.waiting === 0) this.source.resume();
   }
 
-  #wait(): void {
-    this.#waiting++;
-    this.#source.pause();
+  take(chunk: Buffer): void {
+    this.sink.take(chunk);
   }
 
-  #handled(): void {
-    if (--this.#waiting > 0) return;
-    if (this.#hasEnded) this.#sink.ended();
-    else if (!this.#isHeld) this.#source.resume();
+  get isClosed(): boolean {
+    return this.sink.isClosed;
+  }
+
+  /** A chunk waits for its turn. */
+  pause(): void {
+    this.waiting++;
+    this.source.pause();
+  }
+
+  /** A chunk that waited is handled. */
+  resume(): void {
+    if (--this.waiting > 0) return;
+    if (this.hasEnded) this.sink.ended();
+    else if (!this.isHeld) this.source.resume();
   }
 }

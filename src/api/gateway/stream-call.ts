@@ -23,6 +23,7 @@ const requestsPerTurn = 200;
 const framingBytes = 32;
 
 export interface StreamOptions {
+  readonly id: number;
   readonly route: Route;
   readonly method: StreamMethod;
   readonly metadata: Metadata;
@@ -35,6 +36,7 @@ export class StreamCall implements GrpcStream, CarrierListener, GatewayCall {
   onHalfClose: () => void = () => {};
   onDrain: () => void = () => {};
   onDone: () => void = () => {};
+  readonly #id: number;
   readonly #route: Route;
   readonly #method: StreamMethod;
   readonly #carrier: Carrier;
@@ -59,6 +61,7 @@ export class StreamCall implements GrpcStream, CarrierListener, GatewayCall {
   constructor(options: StreamOptions, modules: { carrier: Carrier; context: CallContext }) {
     this.path = options.route.rpc;
     this.metadata = options.metadata;
+    this.#id = options.id;
     this.#route = options.route;
     this.#method = options.method;
     this.#carrier = modules.carrier;
@@ -228,7 +231,7 @@ export class StreamCall implements GrpcStream, CarrierListener, GatewayCall {
   #over(code: number): void {
     if (this.#state === "open") this.#context.observer.handled(this.path, code, this.#startedAt);
     this.#state = "done";
-    this.#context.done(this);
+    this.#context.done(this.#id);
     this.onDone();
     if (code !== GrpcCode.OK) this.#abort.abort();
   }

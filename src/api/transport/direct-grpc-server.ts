@@ -9,6 +9,7 @@ import { emptyBytes } from "../../base/bytes.ts";
 import { messageOf } from "../../base/errors.ts";
 import { Instant } from "../../base/ids.ts";
 import type { Clock, Logger, Timer } from "../../base/ports.ts";
+import { ShortLivedMap } from "../../base/short-lived-map.ts";
 import { ownTurn, type TurnBudget } from "../../base/turn-budget.ts";
 import type { Http2Options } from "../../http/http2/options.ts";
 import type { RequestHeaders } from "../../http/http2/request-headers.ts";
@@ -58,7 +59,8 @@ export class DirectGrpcServer implements GrpcServer, GrpcConnectionOwner, CallCo
   readonly writer: Writer = new Writer();
   readonly inflater = new Inflater();
   readonly #connections = new Set<GrpcConnection>();
-  readonly #streaming = new Set<GrpcCall>();
+  readonly #streaming = new ShortLivedMap<number, GrpcCall>();
+  #streamCount = 0;
   /** By address, one timer for each connection that was sent away and whose client has not reconnected. */
   readonly #sentAway = new Map<string, Timer[]>();
   readonly #announceClosing: () => void;
@@ -142,7 +144,7 @@ export class DirectGrpcServer implements GrpcServer, GrpcConnectionOwner, CallCo
     this.#closing = Promise.withResolvers<void>();
     this.#announceClosing();
     const { grpc, text } = statusTable["kv.stopped"];
-    for (const call of this.#streaming) call.end({ code: grpc, message: text ?? "" });
+    for (const call of this.#streaming.values()) call.end({ code: grpc, message: text ?? "" });
     for (const connection of this.#connections) connection.shutdown();
     if (this.#connections.size === 0) this.#closing.resolve();
     return this.#closing.promise;
@@ -176,7 +178,7 @@ export class DirectGrpcServer implements GrpcServer, GrpcConnectionOwner, CallCo
   }
 
   done(call: GrpcCall): void {
-    if (call.unary === null) this.#streaming.delete(call);
+    if (call.unary === null) this.#streaming.delete(call.number);
   }
 
   opened(connection: GrpcConnection, stream: Http2Stream, headers: RequestHeaders, ended: boolean): void {
@@ -207,7 +209,8 @@ export class DirectGrpcServer implements GrpcServer, GrpcConnectionOwner, CallCo
     if (typeof timeoutMs === "number") call.expireAfter(timeoutMs, this.#clock);
     if (method.kind === "unary") call.unary = method;
     else {
-      this.#streaming.add(call);
+      call.number = ++this.#streamCount;
+      this.#streaming.set(call.number, call);
       try {
         method.handle(call);
       } catch (error) {

@@ -106,6 +106,8 @@ export class GrpcCall extends Claim implements GrpcStream, UnaryCall, UnaryReply
   message: Uint8Array = emptyBytes;
   /** Set for a unary call, which has no handler that listens: functions for each call would outweigh it. */
   unary: UnaryMethod | null = null;
+  /** Of a streaming call, among those of its server. */
+  number = 0;
   mayHaveWritten = false;
   private served = false;
   /** A reply that comes at once waits for the frames behind the message, which usually end the request. */
@@ -120,7 +122,7 @@ export class GrpcCall extends Claim implements GrpcStream, UnaryCall, UnaryReply
   private readonly observer: GrpcObserver;
   private readonly startedAt: number;
   private readonly isBrief: boolean;
-  /** Null while the body may still be one whole message, and once the call is done. */
+  /** Null while each frame has been one whole message, and once the call is done. */
   private messages: GrpcMessages | null = null;
   /** Made when somebody asks for the signal: most calls end without one. */
   private cancellation: Cancellation | undefined;
@@ -276,13 +278,15 @@ export class GrpcCall extends Claim implements GrpcStream, UnaryCall, UnaryReply
   data(chunk: Uint8Array, start: number, end: number, ended: boolean): void {
     if (this.done) return;
     this.ended = ended;
-    if (this.messages === null && ended && !this.paused && this.isOneMessage(chunk, start, end)) {
+    if (this.messages === null && !this.paused && this.isOneMessage(chunk, start, end)) {
       this.takeMessage(chunk.subarray(start + grpcPrefixBytes, end));
       this.halfClose();
       return;
     }
-    this.messages ??= this.openMessages();
-    this.messages.push(chunk.subarray(start, end));
+    if (end > start) {
+      this.messages ??= this.openMessages();
+      this.messages.push(chunk.subarray(start, end));
+    }
     this.deliver();
   }
 
@@ -298,7 +302,7 @@ export class GrpcCall extends Claim implements GrpcStream, UnaryCall, UnaryReply
     if (!this.done) this.finish(GrpcCode.CANCELED, true);
   }
 
-  /** The usual unary request: one whole uncompressed message, with nothing before or behind it. */
+  /** The usual frame: one whole uncompressed message, with nothing before or behind it. */
   private isOneMessage(chunk: Uint8Array, start: number, end: number): boolean {
     const length = end - start - grpcPrefixBytes;
     if (length < 0 || length > this.context.receiveBytesMax) return false;

@@ -20,71 +20,71 @@ export interface GrpcMessagesModules {
 }
 
 export class GrpcMessages {
-  readonly #options: GrpcMessagesOptions;
-  readonly #modules: GrpcMessagesModules;
-  readonly #deframer: GrpcDeframer;
+  private readonly options: GrpcMessagesOptions;
+  private readonly modules: GrpcMessagesModules;
+  private readonly deframer: GrpcDeframer;
   /** The message that is being inflated, or was while reading was paused. Those behind it wait. */
-  #inflating: { bytes: Uint8Array; isInflated: boolean } | null = null;
+  private inflating: { bytes: Uint8Array; isInflated: boolean } | null = null;
   /** Bytes of incomplete or unread messages that the claim holds. */
-  #held = 0;
+  private held = 0;
 
   constructor(options: GrpcMessagesOptions, modules: GrpcMessagesModules) {
-    this.#options = options;
-    this.#modules = modules;
-    this.#deframer = new GrpcDeframer(options.receiveBytesMax);
+    this.options = options;
+    this.modules = modules;
+    this.deframer = new GrpcDeframer(options.receiveBytesMax);
   }
 
   get isInflating(): boolean {
-    return this.#inflating !== null;
+    return this.inflating !== null;
   }
 
   /** Whether the body may end here. */
   get atBoundary(): boolean {
-    return this.#deframer.atBoundary;
+    return this.deframer.atBoundary;
   }
 
   push(bytes: Uint8Array): void {
-    this.#deframer.push(bytes);
+    this.deframer.push(bytes);
   }
 
   /** The next message, or null while there is none. Throws GrpcFrameError and GrpcError. */
   next(): Uint8Array | null {
-    if (this.#inflating) {
-      const { bytes, isInflated } = this.#inflating;
-      if (isInflated) this.#inflating = null;
+    if (this.inflating) {
+      const { bytes, isInflated } = this.inflating;
+      if (isInflated) this.inflating = null;
       return isInflated ? bytes : null;
     }
-    const frame = this.#deframer.next();
+    const frame = this.deframer.next();
     if (frame === null) return null;
     if (!frame.compressed) return frame.bytes;
-    this.#inflate(frame.bytes);
+    this.inflate(frame.bytes);
     return null;
   }
 
   /** Charges the claim for what is left. Call it after taking messages. */
   settle(): void {
-    this.#deframer.settle();
-    const bytes = this.#deframer.keptBytes + (this.#inflating?.bytes.length ?? 0);
-    if (bytes !== this.#held) this.#modules.claim.hold(MemoryKind.requests, bytes - this.#held);
-    this.#held = bytes;
+    this.deframer.settle();
+    const bytes = this.deframer.keptBytes + (this.inflating?.bytes.length ?? 0);
+    if (bytes !== this.held) this.modules.claim.hold(MemoryKind.requests, bytes - this.held);
+    this.held = bytes;
   }
 
   /** Drops a message that waits for the inflater. */
   close(): void {
-    if (this.#inflating) this.#inflating.bytes = emptyBytes;
-    this.#inflating = null;
+    if (this.inflating) this.inflating.bytes = emptyBytes;
+    this.inflating = null;
   }
 
-  #inflate(bytes: Uint8Array): void {
-    if (this.#options.encoding !== "gzip") {
+  private inflate(bytes: Uint8Array): void {
+    if (this.options.encoding !== "gzip") {
       throw new GrpcError(GrpcCode.INTERNAL, "grpc: compressed flag set with identity or empty encoding");
     }
     const inflating = { bytes, isInflated: false };
-    this.#inflating = inflating;
-    this.#modules.inflater.inflate(
+    this.inflating = inflating;
+    this.modules.inflater.inflate(
       inflating,
-      this.#options.receiveBytesMax,
-      notify(inflating, this.#modules.inflated),
+      this.options.receiveBytesMax,
+      notify(inflating, this.modules.inflated),
     );
   }
 }

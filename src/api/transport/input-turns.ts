@@ -27,18 +27,18 @@ export interface InputReader {
 }
 
 export class InputTurns {
-  readonly #now: () => number;
-  readonly #budget: TurnBudget;
-  readonly #pieceBytes: number;
-  #endsAt = Number.NEGATIVE_INFINITY;
-  #turn: NodeJS.Immediate | undefined;
+  private readonly now: () => number;
+  private readonly budget: TurnBudget;
+  private readonly pieceBytes: number;
+  private endsAt = Number.NEGATIVE_INFINITY;
+  private turn: NodeJS.Immediate | undefined;
   #waiting: { readonly reader: InputReader; readonly readAt: number; chunk: Buffer }[] = [];
 
   /** `now` is in milliseconds, with fractions. `pieceBytes`: infinity for readers that take one request at a time anyway. */
   constructor(modules: { now: () => number; turn: TurnBudget; pieceBytes?: number }) {
-    this.#pieceBytes = modules.pieceBytes ?? usualPieceBytes;
-    this.#now = modules.now;
-    this.#budget = modules.turn;
+    this.pieceBytes = modules.pieceBytes ?? usualPieceBytes;
+    this.now = modules.now;
+    this.budget = modules.turn;
   }
 
   /** Chunks that wait. */
@@ -48,40 +48,40 @@ export class InputTurns {
 
   /** Something was read: handled now, or kept. */
   read(reader: InputReader, chunk: Buffer): void {
-    if (this.#turn === undefined) this.#begin();
-    const rest = this.#waiting.length === 0 ? this.#take(reader, chunk) : chunk;
+    if (this.turn === undefined) this.begin();
+    const rest = this.#waiting.length === 0 ? this.take(reader, chunk) : chunk;
     if (rest === null) return;
     reader.pause();
-    this.#waiting.push({ reader, readAt: this.#now(), chunk: rest });
+    this.#waiting.push({ reader, readAt: this.now(), chunk: rest });
   }
 
-  #begin(): void {
-    this.#endsAt = this.#budget.until(mostMs, leastMs);
-    this.#turn = setImmediate(() => this.#next());
+  private begin(): void {
+    this.endsAt = this.budget.until(mostMs, leastMs);
+    this.turn = setImmediate(() => this.next());
   }
 
   /** Handles as much of `chunk` as fits into the turn; what is left, or null. */
-  #take(reader: InputReader, chunk: Buffer): Buffer | null {
-    const pieceBytes = this.#pieceBytes;
+  private take(reader: InputReader, chunk: Buffer): Buffer | null {
+    const pieceBytes = this.pieceBytes;
     for (let at = 0; at < chunk.length; at += pieceBytes) {
       if (reader.isClosed) return null;
-      if (this.#now() >= this.#endsAt) return chunk.subarray(at);
+      if (this.now() >= this.endsAt) return chunk.subarray(at);
       reader.take(chunk.length <= pieceBytes ? chunk : chunk.subarray(at, at + pieceBytes));
     }
     return null;
   }
 
   /** The input of the turn before is handled; what it left comes first in this one, and has the whole budget. */
-  #next(): void {
-    this.#turn = undefined;
+  private next(): void {
+    this.turn = undefined;
     const waiting = this.#waiting;
     if (waiting.length === 0) return;
-    this.#budget.queued(this.#now() - waiting[0]!.readAt);
-    this.#begin();
+    this.budget.queued(this.now() - waiting[0]!.readAt);
+    this.begin();
     let taken = 0;
     for (; taken < waiting.length; taken++) {
       const next = waiting[taken]!;
-      const rest = this.#take(next.reader, next.chunk);
+      const rest = this.take(next.reader, next.chunk);
       if (rest !== null) {
         next.chunk = rest;
         break;

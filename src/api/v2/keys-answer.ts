@@ -17,50 +17,54 @@ export class KeysAnswer {
   /** Called when the client has disconnected or the response has been sent. */
   onClose: () => void = () => {};
   readonly memory: Claim;
-  readonly #clusterId: string;
-  readonly #response: ServerResponse;
+  private readonly clusterId: string;
+  private readonly response: ServerResponse;
 
   constructor(options: { readonly clusterId: string }, modules: { readonly response: ServerResponse }) {
-    this.#clusterId = options.clusterId;
-    this.#response = modules.response;
+    this.clusterId = options.clusterId;
+    this.response = modules.response;
     this.memory = claimOf(modules.response.req);
-    this.#response.on("drain", () => this.memory.holdUnsent(0));
-    this.#response.on("drain", () => this.onDrain()).on("close", () => this.onClose());
+    this.response.on("drain", () => this.memory.holdUnsent(0));
+    this.response.on("drain", () => this.onDrain()).on("close", () => this.onClose());
   }
 
   /** The caller may overwrite `body` afterwards. */
   whole(status: number, position: AnswerPosition, body: Uint8Array): void {
-    this.#head(status, position, body.length);
-    this.#response.end(Buffer.from(body));
+    this.head(status, position, body.length);
+    this.response.end(Buffer.from(body));
   }
 
   /** Starts a streamed response and sends its headers immediately. */
   begin(position: AnswerPosition): void {
-    this.#head(200, position, null);
-    this.#response.flushHeaders();
+    this.head(200, position, null);
+    this.response.flushHeaders();
   }
 
   /** Returns false if the caller should wait for `onDrain`. */
   write(text: string): boolean {
-    const isReady = this.#response.write(text);
-    if (!isReady) this.memory.holdUnsent(this.#response.writableLength);
+    const isReady = this.response.write(text);
+    if (!isReady) this.memory.holdUnsent(this.response.writableLength);
     return isReady;
   }
 
   end(text: string): void {
-    this.#response.end(text);
+    this.response.end(text);
   }
 
   /** Aborts the response, so that the client does not take it for complete. */
   break(): void {
-    this.#response.destroy();
+    this.response.destroy();
   }
 
-  #head(status: number, { etcdIndex, raftIndex, raftTerm }: AnswerPosition, length: number | null): void {
-    const response = this.#response;
+  private head(
+    status: number,
+    { etcdIndex, raftIndex, raftTerm }: AnswerPosition,
+    length: number | null,
+  ): void {
+    const response = this.response;
     if (response.destroyed) return;
     response.setHeader("Content-Type", "application/json");
-    response.setHeader("X-Etcd-Cluster-Id", this.#clusterId);
+    response.setHeader("X-Etcd-Cluster-Id", this.clusterId);
     response.setHeader("X-Etcd-Index", etcdIndex);
     if (raftIndex !== undefined) response.setHeader("X-Raft-Index", raftIndex);
     if (raftTerm !== undefined) response.setHeader("X-Raft-Term", raftTerm);

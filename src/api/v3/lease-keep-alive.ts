@@ -31,57 +31,57 @@ interface Open {
 }
 
 class KeepAliveCall {
-  readonly #caller: Caller;
-  readonly #kv: KvClient;
-  readonly #stream: GrpcStream;
+  private readonly caller: Caller;
+  private readonly kv: KvClient;
+  private readonly stream: GrpcStream;
   /** In the order of their requests. */
-  readonly #open: Open[] = [];
-  #drained = true;
-  #halfClosed = false;
+  private readonly open: Open[] = [];
+  private drained = true;
+  private halfClosed = false;
 
   constructor(options: { caller: Caller }, modules: { kv: KvClient; stream: GrpcStream }) {
-    this.#caller = options.caller;
-    this.#kv = modules.kv;
-    this.#stream = modules.stream;
+    this.caller = options.caller;
+    this.kv = modules.kv;
+    this.stream = modules.stream;
     const { stream } = modules;
-    stream.onMessage = (message) => void this.#request(message);
+    stream.onMessage = (message) => void this.request(message);
     stream.onHalfClose = () => {
-      this.#halfClosed = true;
-      this.#send();
+      this.halfClosed = true;
+      this.send();
     };
     stream.onDrain = () => {
-      this.#drained = true;
-      this.#send();
+      this.drained = true;
+      this.send();
     };
   }
 
-  async #request(message: Uint8Array): Promise<void> {
+  private async request(message: Uint8Array): Promise<void> {
     const open: Open = { answer: undefined };
-    this.#stream.memory?.hold(MemoryKind.requests, openBytes);
-    if (this.#open.push(open) >= openMax) this.#stream.pause();
+    this.stream.memory?.hold(MemoryKind.requests, openBytes);
+    if (this.open.push(open) >= openMax) this.stream.pause();
     try {
       const request = decodeStreamed(LeaseKeepAliveRequest, message);
-      const { signal } = this.#stream;
-      const response = await this.#kv.leaseKeepAlive(request, { signal, raw: message, caller: this.#caller });
+      const { signal } = this.stream;
+      const response = await this.kv.leaseKeepAlive(request, { signal, raw: message, caller: this.caller });
       open.answer = LeaseKeepAliveResponse.encode(response);
-      if (this.#open[0] === open) this.#send();
+      if (this.open[0] === open) this.send();
     } catch (error) {
-      this.#stream.end(streamStatus(error));
+      this.stream.end(streamStatus(error));
     }
   }
 
   /** Sends what is answered up to the first that is not, as far as the client takes it. */
-  #send(): void {
-    const full = this.#open.length >= openMax;
+  private send(): void {
+    const full = this.open.length >= openMax;
     let count = 0;
-    for (const { answer } of this.#open) {
-      if (answer === undefined || !this.#drained) break;
-      this.#drained = this.#stream.write(answer);
+    for (const { answer } of this.open) {
+      if (answer === undefined || !this.drained) break;
+      this.drained = this.stream.write(answer);
       count++;
     }
-    this.#open.splice(0, count);
-    this.#stream.memory?.hold(MemoryKind.requests, -count * openBytes);
-    if (this.#halfClosed && this.#open.length === 0) this.#stream.end({ code: GrpcCode.OK, message: "" });
-    else if (full && this.#open.length < openMax) this.#stream.resume();
+    this.open.splice(0, count);
+    this.stream.memory?.hold(MemoryKind.requests, -count * openBytes);
+    if (this.halfClosed && this.open.length === 0) this.stream.end({ code: GrpcCode.OK, message: "" });
+    else if (full && this.open.length < openMax) this.stream.resume();
   }
 }

@@ -235,10 +235,15 @@ export class Member implements Required<KvClient> {
     options: CallOptions = {},
   ): Promise<wire.LeaseKeepAliveResponse> {
     const ID = init.ID ?? 0n;
-    await this.#permitted(() => this.#access.leaseWrite(ID, options.caller), options);
-    const TTL = await this.#renewals.renew(ID);
-    if (options.signal?.aborted) throw new KvError("kv.canceled");
-    return this.#withHeader({ header: undefined, ID, TTL });
+    const checking = permitted(
+      () => this.#access.leaseWrite(ID, options.caller),
+      () => this.barrier(options.signal),
+    );
+    if (checking) await checking;
+    return await this.#renewals.renew(ID, (TTL) => {
+      if (options.signal?.aborted) throw new KvError("kv.canceled");
+      return { header: this.header(undefined), ID, TTL };
+    });
   }
 
   async leaseTimeToLive(

@@ -10,15 +10,16 @@ const leasesPerCallMax = 1000;
 /** Keepalives that wait for an answer. */
 const waitingMax = 100_000;
 
-interface Waiting {
-  readonly id: bigint;
-  readonly resolve: (ttlSeconds: number) => void;
-  readonly reject: (error: unknown) => void;
+/** The leases of one call, and their TTLs in the same order. */
+interface Batch {
+  readonly ids: bigint[];
+  readonly ttls: Promise<readonly number[]>;
 }
 
 export class LeaseRenewals {
   readonly #ask: (body: Uint8Array) => Promise<Uint8Array>;
-  #gathered: Waiting[] = [];
+  /** The batch that is not sent yet. */
+  #open: Batch | null = null;
   #count = 0;
 
   /** `ask` brings the body to the leader and its answer back, or rejects with KvError in time. */
@@ -26,31 +27,26 @@ export class LeaseRenewals {
     this.#ask = modules.ask;
   }
 
-  /** The granted TTL in seconds; 0 for a lease that is unknown or expired. Rejects with KvError. */
-  renew(id: bigint): Promise<number> {
+  /** Calls `respond` with the granted TTL in seconds, or 0 for a lease that is unknown or expired. Rejects with KvError. */
+  renew<Result>(id: bigint, respond: (ttlSeconds: number) => Result): Promise<Result> {
     if (this.#count >= waitingMax) return Promise.reject(new KvError("kv.too-many-requests"));
     this.#count++;
-    return new Promise((resolve, reject) => {
-      if (this.#gathered.push({ id, resolve, reject }) === 1) setImmediate(() => this.#send());
-    });
-  }
-
-  #send(): void {
-    const all = this.#gathered;
-    this.#gathered = [];
-    for (let from = 0; from < all.length; from += leasesPerCallMax) {
-      void this.#call(all.slice(from, from + leasesPerCallMax));
+    if (this.#open === null || this.#open.ids.length === leasesPerCallMax) {
+      const ids: bigint[] = [];
+      this.#open = { ids, ttls: this.#send(ids) };
     }
+    const at = this.#open.ids.push(id) - 1;
+    return this.#open.ttls.then((ttls) => respond(ttls[at] ?? 0));
   }
 
-  async #call(batch: readonly Waiting[]): Promise<void> {
+  /** `ids` grows until the end of this event-loop iteration. */
+  async #send(ids: bigint[]): Promise<readonly number[]> {
+    await new Promise((resolve) => setImmediate(resolve));
+    if (this.#open?.ids === ids) this.#open = null;
     try {
-      const { TTLs } = Response.decode(await this.#ask(Request.encode({ IDs: batch.map(({ id }) => id) })));
-      for (const [at, { resolve }] of batch.entries()) resolve(TTLs[at] ?? 0);
-    } catch (error) {
-      for (const { reject } of batch) reject(error);
+      return Response.decode(await this.#ask(Request.encode({ IDs: ids }))).TTLs;
     } finally {
-      this.#count -= batch.length;
+      this.#count -= ids.length;
     }
   }
 }

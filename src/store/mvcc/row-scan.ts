@@ -40,11 +40,11 @@ export class RowScan {
   version = 0;
   /** Whether the row names a lease. */
   hasLease = false;
-  #leaseAt = 0;
+  private leaseAt = 0;
   /** End of what belongs to a client's KeyValue. */
   kvEnd = 0;
   deleted = false;
-  #at = 0;
+  private at = 0;
 
   get valueBytes(): number {
     return this.valueTo - this.valueFrom;
@@ -54,7 +54,7 @@ export class RowScan {
   get lease(): bigint {
     let lease = 0n;
     if (!this.hasLease) return lease;
-    for (let at = this.#leaseAt, shift = 0n; ; at++, shift += 7n) {
+    for (let at = this.leaseAt, shift = 0n; ; at++, shift += 7n) {
       const byte = this.row[at]!;
       lease |= BigInt(byte & 0x7f) << shift;
       if (byte < 0x80) return BigInt.asIntN(64, lease);
@@ -67,23 +67,23 @@ export class RowScan {
    */
   scan(row: Uint8Array, isBrief = false): void {
     this.row = row;
-    this.#at = 0;
+    this.at = 0;
     this.keyFrom = this.keyTo = 0;
     this.valueField = this.valueFrom = this.valueTo = 0;
     this.created = this.modified = this.version = 0;
     this.hasLease = false;
-    while (this.#at < row.length && row[this.#at]! < longTag) this.#field(row, isBrief);
-    this.kvEnd = this.#at;
+    while (this.at < row.length && row[this.at]! < longTag) this.field(row, isBrief);
+    this.kvEnd = this.at;
     if (this.valueTo === 0) this.valueField = this.valueFrom = this.valueTo = this.kvEnd;
-    this.deleted = row[this.#at] === tombstoneTag[0] && row[this.#at + 1] === tombstoneTag[1];
+    this.deleted = row[this.at] === tombstoneTag[0] && row[this.at + 1] === tombstoneTag[1];
   }
 
   /** Our own fields of the scanned row (record.ts); 0 where it has none. */
   own(row: Uint8Array): OwnFields {
     let [last, createdIndex, index, action, expiresMs] = [0, 0, 0, 0, 0];
-    for (this.#at = this.kvEnd; this.#at < row.length; ) {
-      const number = this.#varint() >>> 3;
-      const value = this.#varint();
+    for (this.at = this.kvEnd; this.at < row.length; ) {
+      const number = this.varint() >>> 3;
+      const value = this.varint();
       if (number === field.last) last = value;
       else if (number === field.createdIndex) createdIndex = value;
       else if (number === field.modifiedIndex) index = value;
@@ -93,63 +93,62 @@ export class RowScan {
     return { isLast: last !== 0, createdIndex, index, action, expiresMs };
   }
 
-  #field(row: Uint8Array, isBrief: boolean): void {
-    const start = this.#at++;
+  private field(row: Uint8Array, isBrief: boolean): void {
+    const start = this.at++;
     switch (row[start]) {
       case tag.key:
-        this.keyTo = this.#bytesEnd();
-        this.keyFrom = this.#from;
+        this.keyTo = this.bytesEnd();
+        this.keyFrom = this.from;
         break;
       case tag.created:
-        this.created = this.#varint();
+        this.created = this.varint();
         break;
       case tag.mod:
-        this.modified = this.#varint();
+        this.modified = this.varint();
         break;
       case tag.version:
-        this.version = this.#varint();
+        this.version = this.varint();
         break;
       case tag.value:
         this.valueField = start;
-        this.valueTo = this.#bytesEnd(isBrief);
-        this.valueFrom = this.#from;
-        if (isBrief) this.#at = this.#from;
+        this.valueTo = this.bytesEnd(isBrief);
+        this.valueFrom = this.from;
+        if (isBrief) this.at = this.from;
         break;
       case tag.lease:
         this.hasLease = true;
-        this.#leaseAt = this.#at;
-        this.#skipVarint();
+        this.leaseAt = this.at;
+        this.skipVarint();
         break;
       default:
         throw new WireError(`unexpected tag ${row[start]} in a stored change`, start);
     }
   }
 
-  #from = 0;
+  private from = 0;
 
   /** Steps over a length and its bytes; `#from` is where they begin. */
-  #bytesEnd(isCut = false): number {
-    const length = this.#varint();
-    this.#from = this.#at;
-    this.#at += length;
-    if (this.#at > this.row.length && !isCut) throw new WireError("length exceeds the row", this.#from);
-    return this.#at;
+  private bytesEnd(isCut = false): number {
+    const length = this.varint();
+    this.from = this.at;
+    this.at += length;
+    if (this.at > this.row.length && !isCut) throw new WireError("length exceeds the row", this.from);
+    return this.at;
   }
 
   /** A counter or a length: far below 2^53. */
-  #varint(): number {
+  private varint(): number {
     let result = 0;
     for (let scale = 1; ; scale *= 128) {
-      const byte = this.row[this.#at++];
-      if (byte === undefined || scale > 2 ** 49)
-        throw new WireError("truncated or overlong varint", this.#at);
+      const byte = this.row[this.at++];
+      if (byte === undefined || scale > 2 ** 49) throw new WireError("truncated or overlong varint", this.at);
       result += (byte & 0x7f) * scale;
       if (byte < 0x80) return result;
     }
   }
 
-  #skipVarint(): void {
-    while ((this.row[this.#at++] ?? 0) >= 0x80);
-    if (this.#at > this.row.length) throw new WireError("truncated varint", this.#at);
+  private skipVarint(): void {
+    while ((this.row[this.at++] ?? 0) >= 0x80);
+    if (this.at > this.row.length) throw new WireError("truncated varint", this.at);
   }
 }
