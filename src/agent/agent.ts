@@ -73,6 +73,8 @@ export interface AgentModules {
   readonly left?: () => void;
   /** This host is changing its role. The owner closes the agent and starts another. */
   readonly restart?: () => void;
+  /** Called whenever requests or log entries have had to wait for the event loop. */
+  readonly backlog?: () => void;
 }
 
 /** Clients' requests under way are given this long when the agent stops. */
@@ -102,7 +104,7 @@ export async function startAgent(config: AgentConfig, modules: AgentModules): Pr
 
 async function openAgent(config: AgentConfig, given: AgentModules, scope: Scope): Promise<Agent> {
   const { clock, logger } = given;
-  const turn = new SharedTurn({ now: () => clock.now(), turn: loopTurn });
+  const turn = new SharedTurn({ now: () => clock.now(), turn: loopTurn, backlog: given.backlog });
   const metrics = new MetricsOfAgent({ scope, clock });
   const memory = openMemory(config, { registry: metrics.registry, clock, logger });
   let isRemoved = false;

@@ -1,5 +1,6 @@
 /** The agent as the whole of a process: its log, the signals that end it, and what the service manager hears. */
 
+import { availableParallelism } from "node:os";
 import { AssertionFailure } from "../base/assert.ts";
 import { AgentError, messageOf } from "../base/errors.ts";
 import { printableLines } from "../base/printable.ts";
@@ -7,7 +8,7 @@ import type { AgentConfig } from "../config/config.ts";
 import { ConfigError } from "../config/values.ts";
 import { SystemRandom, systemClock } from "../host/clock.ts";
 import { paceCollector } from "../host/collector.ts";
-import { paceCompilers } from "../host/compiler.ts";
+import { CompilerPace } from "../host/compiler.ts";
 import { openLogger } from "../host/logger.ts";
 import { MemoryKeeper } from "../host/memory-keeper.ts";
 import { memoryLimit } from "../host/memory-limit.ts";
@@ -106,7 +107,12 @@ export async function runAgent(
   const workload = config.adminSocket ? "orchestrator" : "store";
   // Loading has read pages of the executable that the rest of the start does not need. With them, the start would be the peak of memory.
   if (workload === "store") await processMemory.release();
+  const compilers = new CompilerPace(
+    { workload, hasSpareCpu: availableParallelism() > membersOnHost(config) },
+    { clock: systemClock },
+  );
   const starting = start(config, {
+    backlog: () => compilers.backlog(),
     clock: systemClock,
     random,
     logger,
@@ -123,7 +129,7 @@ export async function runAgent(
   running = agent;
   if (latest !== config) agent.reconfigure(latest);
   paceCollector(memoryLimit(config.memoryLimitBytes).bytes);
-  paceCompilers(workload);
+  compilers.start();
   unblockSigusr1(logger);
   const memory = new MemoryKeeper(workload, { clock: systemClock, host: processMemory });
   void agent.ready.then(() => notifyReady(logger));
@@ -131,6 +137,14 @@ export async function runAgent(
   memory.stop();
   if (ending.code === 0) await agent.close();
   return ending;
+}
+
+/** Each keeps a CPU busy. Several members share a host in a test cluster. */
+function membersOnHost({ store }: AgentConfig): number {
+  if (store.type !== "member") return 1;
+  const hostOf = (urls: readonly string[]): string | undefined => URL.parse(urls[0] ?? "")?.hostname;
+  const own = hostOf(store.server.advertisePeerUrls);
+  return Math.max(1, store.server.initialCluster.filter(({ peerUrls }) => hostOf(peerUrls) === own).length);
 }
 
 /** A server that finds its new cluster complete may be meant to serve as a worker of it. */

@@ -24,6 +24,8 @@ export interface TurnBudget {
   until(mostMs: number, leastMs: number, who?: object): Instant;
   /** Reports how long the oldest unread request has waited. It counts for this iteration and the next. */
   queued(waitedMs: number): void;
+  /** Reports that work had to be left for the next iteration. */
+  leftOver(): void;
   /** The factor by which all time slices are currently longer. */
   readonly stretch: number;
 }
@@ -31,6 +33,7 @@ export interface TurnBudget {
 export class SharedTurn implements TurnBudget {
   private readonly now: () => Instant;
   private readonly turn: () => number;
+  private readonly onBacklog: (() => void) | undefined;
   private current = Number.NaN;
   private startedAt = 0;
   private isQueued = false;
@@ -39,7 +42,8 @@ export class SharedTurn implements TurnBudget {
   private served: object[] = [];
 
   /** `turn` is a number that differs from one turn of the loop to the next. */
-  constructor(modules: { now: () => Instant; turn: () => number }) {
+  constructor(modules: { now: () => Instant; turn: () => number; backlog?: (() => void) | undefined }) {
+    this.onBacklog = modules.backlog;
     this.now = modules.now;
     this.turn = modules.turn;
   }
@@ -63,11 +67,16 @@ export class SharedTurn implements TurnBudget {
 
   queued(waitedMs: number): void {
     this.isQueued = true;
+    this.leftOver();
     this.stretch = Math.min(stretchMax, Math.max(1, waitedMs / 2 / turnMs));
+  }
+
+  leftOver(): void {
+    this.onBacklog?.();
   }
 }
 
 /** For one who shares the loop with nobody: `mostMs` each time. */
 export function ownTurn(now: () => Instant): TurnBudget {
-  return { until: (mostMs) => (now() + mostMs) as Instant, queued() {}, stretch: 1 };
+  return { until: (mostMs) => (now() + mostMs) as Instant, queued() {}, leftOver() {}, stretch: 1 };
 }

@@ -53,6 +53,7 @@ export class ApplyLoop {
       else if (now() < deadline) afterMicrotasks(() => this.#next(deadline));
       else {
         this.#running = false;
+        this.#modules.turn.leftOver();
         later();
       }
     } catch (error) {
