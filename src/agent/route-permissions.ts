@@ -1,6 +1,6 @@
 /** Applies the `permission` of the route declarations, on a cluster that was not created by `agent init`. An undeclared route needs root. */
 import type { IncomingMessage } from "node:http";
-import type { FastifyReply, FastifyRequest, onRequestAsyncHookHandler } from "fastify";
+import type { FastifyReply, FastifyRequest, onRequestHookHandler } from "fastify";
 import { isReading } from "../api/core/access.ts";
 import type { Caller } from "../api/dashboard.ts";
 import type { HttpGuard, HttpKeys, HttpNeed, HttpVerdict } from "../api/http-guard.ts";
@@ -20,17 +20,23 @@ interface GuardOptions {
 }
 
 /** A hook for the root instance. */
-export function guardHttp(options: GuardOptions, guard: HttpGuard): onRequestAsyncHookHandler {
+export function guardHttp(options: GuardOptions, guard: HttpGuard): onRequestHookHandler {
   const needOf = needs(options);
-  return async (request, reply) => {
-    const need = needOf(request.method, request.routeOptions.url);
-    if (need === null) return;
+  const admits = async (need: HttpNeed, request: FastifyRequest, reply: FastifyReply): Promise<boolean> => {
     const verdict = await authorize(need, request, options, guard);
-    if (!verdict.ok) return refuse(request, reply, verdict);
-    recheckWith(request.raw, async () => {
-      const later = await authorize(need, request, options, guard);
-      return later.ok || later.status === 503;
-    });
+    if (!verdict.ok) await refuse(request, reply, verdict);
+    else
+      recheckWith(request.raw, async () => {
+        const later = await authorize(need, request, options, guard);
+        return later.ok || later.status === 503;
+      });
+    return verdict.ok;
+  };
+  // Not an async hook, which would cost every request for a key a promise.
+  return (request, reply, done) => {
+    const need = needOf(request.method, request.routeOptions.url);
+    if (need === null) done();
+    else admits(need, request, reply).then((isAdmitted) => isAdmitted && done(), done);
   };
 }
 

@@ -1,5 +1,5 @@
 /** Connects the guard of a cluster started with flags to the store, the other members and the client port. */
-import type { onRequestAsyncHookHandler } from "fastify";
+import type { FastifyRequest, onRequestHookHandler } from "fastify";
 import { AgentApiError, replyWithError } from "../api/argosy-errors.ts";
 import { anonymous } from "../api/v3/gate.ts";
 import { prefixEnd, utf8 } from "../base/bytes.ts";
@@ -172,13 +172,21 @@ const startingRoutes: readonly RegExp[] = [
   /^GET \/argosy\/v1\/(services\/:name\/session|host-sessions\/:unit)$/,
 ];
 
+function isStarting({ method, params, routeOptions: { url } }: FastifyRequest): boolean {
+  if (!url?.startsWith("/argosy/")) return false;
+  const { operation = "" } = params as { operation?: string };
+  const route = `${method} ${url}`.replace(":operation", () => operation);
+  return startingRoutes.some((pattern) => pattern.test(route));
+}
+
 /** An onRequest hook for the root instance. Add it after authorization. */
-export function rejectStarts(guard: StoreGuard): onRequestAsyncHookHandler {
-  return async (request, reply) => {
-    const { operation = "" } = request.params as { operation?: string };
-    const route = `${request.method} ${request.routeOptions.url}`.replace(":operation", () => operation);
-    const refusal = startingRoutes.some((pattern) => pattern.test(route)) ? await guard.refusal() : null;
-    if (refusal !== null)
-      await replyWithError(reply, new AgentApiError(refusal, { code: "agent-api.open-store" }));
+export function rejectStarts(guard: StoreGuard): onRequestHookHandler {
+  return (request, reply, done) => {
+    if (!isStarting(request)) done();
+    else
+      guard.refusal().then((refusal) => {
+        if (refusal === null) done();
+        else void replyWithError(reply, new AgentApiError(refusal, { code: "agent-api.open-store" }));
+      }, done);
   };
 }

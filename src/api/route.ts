@@ -140,7 +140,10 @@ export function accessTable(groups: readonly Pick<RouteGroup, "routes" | "otherR
   const declared = new Map<string, Declaration>(
     groups.flatMap(({ routes }) => routes.map((each) => [each.key, each])),
   );
-  return (method, url) =>
-    declared.get(`${isReading(method) ? "GET" : method} ${url}`) ??
-    groups.map(({ otherRoutes }) => otherRoutes?.(method, url)).find(Boolean);
+  const compatible = groups.filter(({ otherRoutes }) => otherRoutes !== undefined);
+  return (method, url) => {
+    let access = declared.get(`${isReading(method) ? "GET" : method} ${url}`) as ReturnType<AccessOf>;
+    for (const { otherRoutes } of compatible) access ??= otherRoutes?.(method, url);
+    return access;
+  };
 }

@@ -109,6 +109,33 @@ export class ShortLivedMap<Key extends number | bigint, Value> {
   }
 }
 
+/** Listeners that are added and removed as often, for example one for each stream. */
+export class Listeners {
+  private readonly byNumber = new ShortLivedMap<number, () => void>();
+  private added = 0;
+
+  get size(): number {
+    return this.byNumber.size;
+  }
+
+  /** Returns the function that removes it. */
+  add(listener: () => void): () => void {
+    const number = this.added++;
+    this.byNumber.set(number, listener);
+    return () => void this.byNumber.delete(number);
+  }
+
+  /** Removes and calls the oldest listeners, at most `countMax`. */
+  callOnce(countMax: number = Number.POSITIVE_INFINITY): void {
+    const numbers = this.byNumber.keys().sort((left, right) => left - right);
+    for (const number of numbers.slice(0, countMax)) {
+      const listener = this.byNumber.get(number);
+      this.byNumber.delete(number);
+      listener?.();
+    }
+  }
+}
+
 function emptyChains<Key, Value>(length: number): Chain<Key, Value>[] {
   return new Array(length).fill(null);
 }

@@ -47,7 +47,7 @@ export class Access {
       response.writeHead(421, { "content-type": "text/plain; charset=utf-8" }).end(refusal);
       return true;
     }
-    if (!isOpen(request) && !this.mayConnect(request)) {
+    if (!this.mayConnect(request) && !isOpen(request)) {
       refuseOrigin(request, response);
       return true;
     }
@@ -69,8 +69,9 @@ export class Access {
 
   /** Why a request for this Host is refused with 421, or null. */
   misdirected(request: IncomingMessage): string | null {
+    if (this.#hosts === null) return null;
     const host = hostName(request.headers.host ?? "");
-    if (this.#hosts === null || this.#hosts.has(host)) return null;
+    if (this.#hosts.has(host)) return null;
     return `host ${JSON.stringify(host)} is not allowed; add it to --host-whitelist\n`;
   }
 

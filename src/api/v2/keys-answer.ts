@@ -31,7 +31,8 @@ export class KeysAnswer {
   /** The caller may overwrite `body` afterwards. */
   whole(status: number, position: AnswerPosition, body: Uint8Array): void {
     this.head(status, position, body.length);
-    this.response.end(Buffer.from(body));
+    // With the other responses of this iteration: waking a client for each one costs more than the rest of a get.
+    setImmediate(send, this.response, Buffer.from(body));
   }
 
   /** Starts a streamed response and sends its headers immediately. */
@@ -73,4 +74,8 @@ export class KeysAnswer {
     if (response.shouldKeepAlive && response.req.httpVersion === "1.1") response.removeHeader("Connection");
     response.writeHead(status);
   }
+}
+
+function send(response: ServerResponse, body: Buffer): void {
+  response.end(body);
 }

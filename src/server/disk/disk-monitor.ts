@@ -2,6 +2,7 @@
 import { emptyBytes } from "../../base/bytes.ts";
 import { hex, Instant, type MemberId } from "../../base/ids.ts";
 import type { Clock, Logger, Timer } from "../../base/ports.ts";
+import { Listeners } from "../../base/short-lived-map.ts";
 import { within } from "../../base/within.ts";
 import { configurationOf, type Raft } from "../../raft/raft.ts";
 import { decodeAnswer, encodeResult } from "../forward/peer-calls.ts";
@@ -45,7 +46,7 @@ const timings = {
 export class DiskMonitor {
   readonly #electionMs: number;
   readonly #modules: DiskMonitorModules;
-  readonly #listeners = new Set<() => void>();
+  readonly #listeners = new Listeners();
   /** A peer that has not been polled yet counts as sound. */
   readonly #soundUntil = new Map<MemberId, number>();
   readonly #tried = new Set<MemberId>();
@@ -81,10 +82,9 @@ export class DiskMonitor {
     return this.#hasQueued(pendingBytesMax);
   }
 
-  /** Calls `listener` when `isBehind` becomes true. Returns the function that removes it. */
+  /** Calls `listener` once, when `isBehind` becomes true. Returns the function that removes it. */
   onBehind(listener: () => void): () => void {
-    this.#listeners.add(listener);
-    return () => void this.#listeners.delete(listener);
+    return this.#listeners.add(listener);
   }
 
   /** Null for any other method. */
@@ -212,7 +212,7 @@ export class DiskMonitor {
     this.#isBehind = isBehind;
     if (isBehind) {
       logger.error({}, "disk stalled or full; sending clients to the other servers");
-      for (const listener of this.#listeners) listener();
+      this.#listeners.callOnce();
     } else logger.info({}, "disk is writing again; accepting clients");
   }
 

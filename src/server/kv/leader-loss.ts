@@ -5,6 +5,7 @@
  */
 import { Instant } from "../../base/ids.ts";
 import type { Clock, Timer } from "../../base/ports.ts";
+import { Listeners } from "../../base/short-lived-map.ts";
 
 /** Election timeouts without a leader, as etcd. */
 const timeouts = 3;
@@ -15,7 +16,7 @@ export class LeaderLoss {
   readonly #silenceMs: number;
   readonly #hasLeader: () => boolean;
   readonly #clock: Clock;
-  readonly #listeners = new Set<() => void>();
+  #listeners = new Listeners();
   #timer: Timer | undefined;
   #closed = false;
 
@@ -32,8 +33,7 @@ export class LeaderLoss {
 
   /** Calls `lost` once, when there has been no leader for too long. Returns how to stop that. */
   listen(lost: () => void): () => void {
-    this.#listeners.add(lost);
-    return () => void this.#listeners.delete(lost);
+    return this.#listeners.add(lost);
   }
 
   /** Another leader, or none, is known. */
@@ -48,21 +48,14 @@ export class LeaderLoss {
   close(): void {
     this.#closed = true;
     this.#timer?.cancel();
-    this.#listeners.clear();
+    this.#listeners = new Listeners();
   }
 
   #tellAfter(ms: number): void {
     this.#timer = this.#clock.at(Instant(this.#clock.now() + ms), () => {
       this.#timer = undefined;
-      let left = toldAtOnce;
-      for (const lost of this.#listeners) {
-        if (left-- === 0) {
-          this.#tellAfter(0);
-          return;
-        }
-        this.#listeners.delete(lost);
-        lost();
-      }
+      this.#listeners.callOnce(toldAtOnce);
+      if (this.#listeners.size > 0) this.#tellAfter(0);
     });
   }
 }
