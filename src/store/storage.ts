@@ -10,6 +10,8 @@
 export interface StoreRecords {
   /** The row's value, or undefined. The bytes must not change afterwards; the store keeps views into them. */
   get(key: Uint8Array): Uint8Array | undefined;
+  /** The same, valid only until the next call, which can save an allocation. */
+  peek?(key: Uint8Array): Uint8Array | undefined;
 }
 
 /** One change of a row, or many. The order inside a batch matters, and a batch is written whole or not at all. */

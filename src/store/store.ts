@@ -30,6 +30,7 @@ import {
   collectSteps,
   decodedKvs,
   type EncodedRange,
+  encodedRangeSteps,
   range,
   rangeSteps,
 } from "./mvcc/range.ts";
@@ -60,6 +61,9 @@ const emptyDatabaseBytes = 20 * 1024;
 export type ApplyOutcome<Kind extends CommandKind = CommandKind> =
   | { readonly response: Applied<Kind>; readonly error?: undefined }
   | { readonly error: KvError; readonly response?: undefined };
+
+/** An encoded response is for `txnPieces` alone. */
+export type RangeForm = "decoded" | "encoded";
 
 /** Changes that a start puts into the key index at a time: about 3 ms. */
 const changesPerSettle = 2000;
@@ -332,10 +336,14 @@ export class Store {
   }
 
   /** Checks at once, then compares and answers in steps, as of the first of them. Throws KvError. */
-  readTxnSteps(request: wire.TxnRequest): Steps<wire.TxnResponse> {
+  readTxnSteps(request: wire.TxnRequest, form: RangeForm = "decoded"): Steps<wire.TxnResponse> {
     this.checkReadable();
     checkTxn(request, this.options);
-    return readTxnSteps(request, { keyspace: this.keyspace, leases: this.leases.table });
+    return readTxnSteps(
+      request,
+      { keyspace: this.keyspace, leases: this.leases.table },
+      form === "encoded" ? encodedRangeSteps : rangeSteps,
+    );
   }
 
   /** HashKV of a revision, or of the present (0); the rows of storage are its input. Throws KvError. */

@@ -16,13 +16,7 @@ import { copyBytesMax } from "../../http/http2/output.ts";
 import type { RequestHeaders } from "../../http/http2/request-headers.ts";
 import type { Http2Stream, StreamListener } from "../../http/http2/stream.ts";
 import { GrpcCode } from "../../store/wire/grpc-code.ts";
-import {
-  GrpcFrameError,
-  grpcFrame,
-  grpcPrefix,
-  grpcPrefixBytes,
-  writeGrpcFrame,
-} from "../../store/wire/grpc-frame.ts";
+import { GrpcFrameError, grpcFrame, grpcPrefixBytes, writeGrpcFrame } from "../../store/wire/grpc-frame.ts";
 import type { Codec, Init } from "../../store/wire/protobuf.ts";
 import type { Writer } from "../../store/wire/protobuf-writer.ts";
 import { type GrpcStatus, serverBehind } from "../../store/wire/status.ts";
@@ -256,10 +250,7 @@ export class GrpcCall extends Claim implements GrpcStream, UnaryCall, UnaryReply
 
   /** The same, of one message that is in pieces; they are not joined. */
   private answerInPieces(pieces: readonly Uint8Array[]): void {
-    this.observer.sent(this.path);
-    this.stream.respond(answerHeaders);
-    this.stream.write(grpcPrefix(pieces.reduce((sum, piece) => sum + piece.length, 0)));
-    for (const piece of pieces) this.stream.write(piece);
+    this.writePieces(pieces);
     this.stream.end(okTrailers);
     this.finish(GrpcCode.OK, false);
   }

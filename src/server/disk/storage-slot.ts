@@ -22,6 +22,10 @@ export class StorageSlot implements StoreRecords, StateStorage {
     return this.current.get(key);
   }
 
+  peek(key: Uint8Array): Uint8Array | undefined {
+    return this.current.peek ? this.current.peek(key) : this.current.get(key);
+  }
+
   write(batch: readonly StoreWrite[], appliedIndex: Index): void {
     this.current.write(batch, appliedIndex);
   }

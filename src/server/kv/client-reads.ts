@@ -5,6 +5,7 @@ import { checkRange, isSerializable } from "../../store/check.ts";
 import { KvError } from "../../store/errors.ts";
 import type { CallOptions, KvReply, Pieces } from "../../store/kv.ts";
 import { checkRangeStream } from "../../store/mvcc/range-stream.ts";
+import type { RangeForm } from "../../store/store.ts";
 import * as wire from "../../store/wire/messages.ts";
 import type { Init } from "../../store/wire/protobuf.ts";
 import type { ReadBarriers } from "../replication/read-barriers.ts";
@@ -90,10 +91,10 @@ export class ClientReads {
     this.#access.range(request, options.caller);
   }
 
-  async txn(request: wire.TxnRequest, options: CallOptions): Promise<wire.TxnResponse> {
+  async txn(request: wire.TxnRequest, options: CallOptions, form: RangeForm): Promise<wire.TxnResponse> {
     await this.readable(isSerializable(request), options);
     this.#access.txn(request, options.caller);
-    const response = await this.#reads.txn(request, options);
+    const response = await this.#reads.txn(request, options, form);
     this.#modules.counts.readTxns++;
     this.#modules.counts.ranges += response.responses.length;
     response.header = this.#modules.header(response.header?.revision);

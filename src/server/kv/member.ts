@@ -122,7 +122,7 @@ export class Member implements Required<KvClient> {
     this.#writes = new Writes(options, {
       ...modules,
       proposals: this.proposals,
-      readTxn: (request, call) => this.#reads.txn(request, call),
+      readTxn: (request, call, form) => this.#reads.txn(request, call, form),
     });
     this.#fullDisk = new FullDiskWrites({
       txn: (request, call) => this.#writes.txn(request, call),
@@ -318,9 +318,7 @@ export class Member implements Required<KvClient> {
       {
         deliver: (response, events) => {
           this.counts.events += response.events.length;
-          // The store has said how far this goes; a cancel by compaction says nothing.
-          const revision = response.header?.revision ?? 0;
-          response.header = { ...this.header(undefined), revision };
+          this.completeHeader(response);
           return sink.deliver(response, events);
         },
         closed: (error) => sink.closed(error),

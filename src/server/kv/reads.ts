@@ -15,7 +15,7 @@ import {
   txnSizeSteps,
 } from "../../store/mvcc/range-size.ts";
 import type { RangePieces } from "../../store/mvcc/range-stream.ts";
-import type { Store } from "../../store/store.ts";
+import type { RangeForm, Store } from "../../store/store.ts";
 import * as wire from "../../store/wire/messages.ts";
 import { reserve, reserveSteps } from "./response-memory.ts";
 import type { Slices } from "./slices.ts";
@@ -72,11 +72,11 @@ export class Reads {
     return reserveSteps(rangeSizeSteps(store.keyspace.index, request, form), options, slices);
   }
 
-  async txn(request: wire.TxnRequest, options: CallOptions): Promise<wire.TxnResponse> {
+  async txn(request: wire.TxnRequest, options: CallOptions, form: RangeForm): Promise<wire.TxnResponse> {
     const { store, slices } = this.#modules;
     const reserving = reserveSteps(txnSizeSteps(store.keyspace.index, request), options, slices);
     if (reserving) await reserving;
-    return slices.run(store.readTxnSteps(request), options.signal);
+    return slices.run(store.readTxnSteps(request, form), options.signal);
   }
 
   /** Pieces of an encoded answer, header included. */
@@ -85,9 +85,7 @@ export class Reads {
     const reserving = this.#reserve(request, options, encodedForm);
     if (reserving) await reserving;
     const range = await slices.run(store.encodedRangeSteps(request), options.signal);
-    const pieces = encodePieces({ ...range, header: header(range.header?.revision) });
-    // A small response is one frame.
-    return range.kvs.length > 1 ? pieces : [Buffer.concat(pieces)];
+    return encodePieces({ ...range, header: header(range.header?.revision) });
   }
 
   /** The answer piece by piece, as it is asked for; only the last has a header. */

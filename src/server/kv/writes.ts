@@ -9,7 +9,7 @@ import type { CallOptions, KvReply, Pieces } from "../../store/kv.ts";
 import { compareCostSteps } from "../../store/mvcc/compare-cost.ts";
 import type { KeyIndex } from "../../store/mvcc/key-index.ts";
 import { previousSizeSteps, returnsKeys, txnSizeSteps } from "../../store/mvcc/range-size.ts";
-import type { Store } from "../../store/store.ts";
+import type { RangeForm, Store } from "../../store/store.ts";
 import { deletionPieces, hasManyPairs, hasManyPrevious, txnPieces } from "../../store/wire/answer-pieces.ts";
 import * as wire from "../../store/wire/messages.ts";
 import type { Codec, Init } from "../../store/wire/protobuf.ts";
@@ -26,7 +26,11 @@ export interface WritesModules {
   readonly quota: Quota;
   readonly indexLimit?: IndexLimit | undefined;
   /** Serves a txn that cannot write. */
-  readonly readTxn: (request: wire.TxnRequest, options: CallOptions) => Promise<wire.TxnResponse>;
+  readonly readTxn: (
+    request: wire.TxnRequest,
+    options: CallOptions,
+    form: RangeForm,
+  ) => Promise<wire.TxnResponse>;
 }
 
 export class Writes {
@@ -91,15 +95,22 @@ export class Writes {
   }
 
   async #txnInPieces(request: wire.TxnRequest, options: CallOptions): Promise<wire.TxnResponse | Pieces> {
-    const response = await this.txn(request, options);
+    const response = await promised<wire.TxnResponse>((reply) =>
+      this.#txn(request, options, reply, "encoded"),
+    );
     return hasManyPairs(response) ? this.#modules.slices.run(txnPieces(response), options.signal) : response;
   }
 
-  #txn(request: wire.TxnRequest, options: CallOptions, reply: Reply<wire.TxnResponse>): void {
+  #txn(
+    request: wire.TxnRequest,
+    options: CallOptions,
+    reply: Reply<wire.TxnResponse>,
+    form: RangeForm = "decoded",
+  ): void {
     checkTxn(request, this.#options);
     if (this.#isOverQuota(txnCost(request), reply)) return;
     if (isReadOnly(request)) {
-      replyWith(reply, this.#modules.readTxn(request, options));
+      replyWith(reply, this.#modules.readTxn(request, options, form));
       return;
     }
     this.#modules.indexLimit?.checkTxn(request, options.caller === undefined);

@@ -82,6 +82,8 @@ const moveBytes = { min: 2 * 1024 * 1024, max: 16 * 1024 * 1024, perByteWritten:
 const batchTurnMs = 1;
 /** Between attempts, because the space can be gone again when LevelDB needs it. */
 const reopenPauseMs = 500;
+/** `peek` allocates only for larger values. */
+const scratchBytes = 64 * 1024;
 
 export class LevelStorage implements StoreRecords {
   readonly path: string;
@@ -96,6 +98,7 @@ export class LevelStorage implements StoreRecords {
   readonly #failed: (error: LevelError | StorageError) => void;
   readonly #pendingBytesMax: number;
   readonly #overlay = new Overlay();
+  #scratch: Buffer | undefined;
   #audited: readonly PackedRows[] | null;
   #received: SnapshotMeta | null;
   #appliedIndex: Index;
@@ -169,12 +172,21 @@ export class LevelStorage implements StoreRecords {
 
   /** The row's value, also if its batch is still on its way to level. Do not change the bytes. Throws LevelError `level.read-failed`. */
   get(key: Uint8Array): Uint8Array | undefined {
+    return this.#read(key, null);
+  }
+
+  peek(key: Uint8Array): Uint8Array | undefined {
+    this.#scratch ??= Buffer.allocUnsafeSlow(scratchBytes);
+    return this.#read(key, this.#scratch);
+  }
+
+  #read(key: Uint8Array, scratch: Buffer | null): Uint8Array | undefined {
     const pending = this.#overlay.get(key);
     if (pending !== undefined) return pending.type === "put" ? pending.value : undefined;
     if (this.#reopened) throw new KvError("kv.unavailable", diskFull);
     try {
       const row = this.#database.getSync(key);
-      return row !== undefined && isPointer(key, row) ? this.#writer.reader.get(key, row) : row;
+      return row !== undefined && isPointer(key, row) ? this.#writer.reader.get(key, row, scratch) : row;
     } catch (error) {
       throw this.#readFailed(error);
     }

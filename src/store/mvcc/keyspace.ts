@@ -241,7 +241,9 @@ export class Keyspace {
 
   /** Like `find`, for a caller that keeps no view of the row. */
   private peek(main: number, sub: number): Kept {
-    return this.recent.peek(main, sub) ?? this.stored(main, sub);
+    return (
+      this.recent.peek(main, sub) ?? this.records.peek?.(revisionKey(main, sub)) ?? this.stored(main, sub)
+    );
   }
 
   private find(main: number, sub: number): Kept {

@@ -10,26 +10,26 @@
 const digestBytes = 6;
 
 export class NameList {
-  #names: string[] = [];
+  private names: string[] = [];
   /** Parallel to the names. All have a fraction, which makes the array one of plain doubles from the start. */
-  #digests: number[] = [];
+  private digests: number[] = [];
   /** All names begin with it. */
-  #prefix = "";
+  private prefix = "";
 
   /** Of sorted names. */
   static of(names: string[]): NameList {
     const list = new NameList();
-    list.#names = names;
-    list.#refresh();
+    list.names = names;
+    list.refresh();
     return list;
   }
 
   get length(): number {
-    return this.#names.length;
+    return this.names.length;
   }
 
   at(index: number): string {
-    return this.#names[index]!;
+    return this.names[index]!;
   }
 
   /** Index of the first name that is not below `name`. */
@@ -46,8 +46,8 @@ export class NameList {
 
   /** Index of `name`, or the bitwise complement of the index at which it belongs. Reads no other name unless the digests are equal. */
   search(name: string): number {
-    const digests = this.#digests;
-    const prefix = this.#prefix;
+    const digests = this.digests;
+    const prefix = this.prefix;
     if (prefix.length > 0 && !name.startsWith(prefix)) return name < prefix ? ~0 : ~digests.length;
     const digest = digestOf(name, prefix.length);
     let low = 0;
@@ -55,8 +55,8 @@ export class NameList {
     while (low < high) {
       const middle = (low + high) >>> 1;
       const other = digests[middle]!;
-      if (other === digest && this.#names[middle] === name) return middle;
-      if (other < digest || (other === digest && this.#names[middle]! < name)) low = middle + 1;
+      if (other === digest && this.names[middle] === name) return middle;
+      if (other < digest || (other === digest && this.names[middle]! < name)) low = middle + 1;
       else high = middle;
     }
     return ~low;
@@ -64,42 +64,42 @@ export class NameList {
 
   /** `name` must belong at `at`. */
   insert(at: number, name: string): void {
-    this.#names.splice(at, 0, name);
-    if (this.#names.length === 1 || !name.startsWith(this.#prefix)) this.#refresh();
-    else this.#digests.splice(at, 0, digestOf(name, this.#prefix.length));
+    this.names.splice(at, 0, name);
+    if (this.names.length === 1 || !name.startsWith(this.prefix)) this.refresh();
+    else this.digests.splice(at, 0, digestOf(name, this.prefix.length));
   }
 
   remove(at: number): void {
-    this.#names.splice(at, 1);
-    this.#digests.splice(at, 1);
+    this.names.splice(at, 1);
+    this.digests.splice(at, 1);
   }
 
   /** Moves the names from `at` on into a new list. */
   splitAt(at: number): NameList {
     const right = new NameList();
-    right.#names = splitOff(this.#names, at);
-    right.#digests = splitOff(this.#digests, at);
-    right.#prefix = this.#prefix;
-    right.#narrow();
-    this.#narrow();
+    right.names = splitOff(this.names, at);
+    right.digests = splitOff(this.digests, at);
+    right.prefix = this.prefix;
+    right.narrow();
+    this.narrow();
     return right;
   }
 
   /** Takes over names that are all above its own. */
   append(right: NameList): void {
-    this.#names.push(...right.#names);
-    this.#refresh();
+    this.names.push(...right.names);
+    this.refresh();
   }
 
   /** Takes a longer prefix, if the names share one now. */
-  #narrow(): void {
-    if (commonPrefix(this.#names).length !== this.#prefix.length) this.#refresh();
+  private narrow(): void {
+    if (commonPrefix(this.names).length !== this.prefix.length) this.refresh();
   }
 
-  #refresh(): void {
-    this.#prefix = commonPrefix(this.#names);
-    const { length } = this.#prefix;
-    this.#digests = this.#names.map((name) => digestOf(name, length));
+  private refresh(): void {
+    this.prefix = commonPrefix(this.names);
+    const { length } = this.prefix;
+    this.digests = this.names.map((name) => digestOf(name, length));
   }
 }
 

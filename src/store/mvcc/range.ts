@@ -8,6 +8,7 @@ import { toLatin1 } from "../../base/bytes.ts";
 import { finish, type Steps } from "../../base/steps.ts";
 import { KvError } from "../errors.ts";
 import { headerOf } from "../header.ts";
+import type { SplicedRange } from "../wire/answer-pieces.ts";
 import type { KeyValue, RangeRequest, RangeResponse } from "../wire/messages.ts";
 import type { Keyspace } from "./keyspace.ts";
 import { isNatural, isWanted, selectSteps } from "./range-order.ts";
@@ -80,6 +81,21 @@ function rangeOne(keyspace: Keyspace, request: RangeRequest, present: number): R
 /** The same in steps. */
 export function rangeSteps(keyspace: Keyspace, request: RangeRequest, present: number): Steps<RangeResponse> {
   return collectSteps(keyspace, request, present, decodedKvs(keyspace, request));
+}
+
+/** The same for a response that is only sent on (wire/answer-pieces.ts). */
+export function* encodedRangeSteps(
+  keyspace: Keyspace,
+  request: RangeRequest,
+  present: number,
+): Steps<SplicedRange> {
+  const { header, kvs, more, count } = yield* collectSteps(
+    keyspace,
+    request,
+    present,
+    keyspace.pieces(request.keys_only),
+  );
+  return { header, kvs: [], more, count, encodedKvs: kvs };
 }
 
 export function* collectSteps<Kv>(

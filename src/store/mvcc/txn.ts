@@ -12,7 +12,7 @@ import type { LeaseTable } from "../lease/lease-table.ts";
 import type * as wire from "../wire/messages.ts";
 import { holdsForKey, holdsSteps, readsRows } from "./compare.ts";
 import type { Keyspace } from "./keyspace.ts";
-import { checkRevision, range, rangeSteps } from "./range.ts";
+import { checkRevision, isSmall, range, rangeSteps } from "./range.ts";
 import type { Revision } from "./revision.ts";
 
 /** What a command works on. */
@@ -154,21 +154,33 @@ function keepsSomething({ ignore_value, ignore_lease }: wire.PutRequest): boolea
   return ignore_value || ignore_lease;
 }
 
+/** `rangeSteps` or `encodedRangeSteps`. */
+export type ReadRange = typeof rangeSteps;
+
 /** Answers a txn that only reads as of now, whatever is applied between its steps. Throws KvError. */
-export function* readTxnSteps(request: wire.TxnRequest, modules: TxnModules): Steps<wire.TxnResponse> {
+export function* readTxnSteps(
+  request: wire.TxnRequest,
+  modules: TxnModules,
+  read: ReadRange,
+): Steps<wire.TxnResponse> {
   const { keyspace } = modules;
   const present = keyspace.revision;
   const pin = keyspace.pin(present);
   try {
     const plan = yield* planSteps(request, modules);
     pin.check();
-    return yield* readPlanSteps(plan, keyspace, present);
+    return yield* readPlanSteps(plan, keyspace, present, read);
   } finally {
     pin.end();
   }
 }
 
-function* readPlanSteps(plan: Plan, keyspace: Keyspace, present: number): Steps<wire.TxnResponse> {
+function* readPlanSteps(
+  plan: Plan,
+  keyspace: Keyspace,
+  present: number,
+  read: ReadRange,
+): Steps<wire.TxnResponse> {
   const responses: wire.ResponseOp[] = [];
   // Ranges pin what they read one after the other, so the whole txn pins it for all of them.
   const pin = keyspace.pin(Math.max(keyspace.compactRevision, lowestRevision(plan, present)));
@@ -177,8 +189,10 @@ function* readPlanSteps(plan: Plan, keyspace: Keyspace, present: number): Steps<
       // The range before it may have ended with a pause, while it sorted.
       pin.check();
       const response = emptyResponse();
-      if (ranged) response.response_range = yield* rangeSteps(keyspace, ranged, present);
-      else response.response_txn = inner(yield* readPlanSteps(plan.nested[at]!, keyspace, present));
+      if (!ranged)
+        response.response_txn = inner(yield* readPlanSteps(plan.nested[at]!, keyspace, present, read));
+      else if (isSmall(ranged)) response.response_range = range(keyspace, ranged, present);
+      else response.response_range = yield* read(keyspace, ranged, present);
       responses.push(response);
     }
   } finally {

@@ -252,9 +252,9 @@ export class WatchHub implements StreamHost {
   /** Goes on with an offer. Returns the work it was. */
   #advance(offer: Offer, budget: number): number {
     this.#offer = offer;
-    const before = offer.responses;
+    const before = offer.weight;
     const work = offer.advance(budget, (stream, watcher) => this.#fallBehind(stream, watcher, offer.first));
-    this.#pace.sent(offer.responses - before, this.#now);
+    this.#pace.sent(offer.weight - before, this.#now);
     if (offer.isOver) {
       this.#cursor = offer.last;
       this.#offer = null;

@@ -2,21 +2,28 @@
  * Spaces the offers of a hub. A response costs a client about ten times as much as one more event in it. So after many responses the next
  * offer waits, and the revisions of that time share one response per watcher. Few responses cause no wait.
  *
- *     1,000 watchers of one key: the first put is delivered at once, and later ones together every 20 ms
+ *     1,000 watchers of one key: the first put is delivered at once, and later ones together every 20 to 80 ms
  */
 
 const responseMs = 0.02;
+/** A response with several events counts for as many, up to this number: they show that writes outrun the deliveries. */
+const weightMax = 4;
 /** The responses that fit in this time may follow each other without a wait. */
 const burstMs = 5;
 /** The interval at which etcd serves watchers that are behind. */
 const waitMsMax = 100;
 
+export function weightOf(events: number): number {
+  return Math.min(events, weightMax);
+}
+
 export class OfferPace {
   /** No offer begins before this time. */
   resumeAt: number = Number.NEGATIVE_INFINITY;
 
-  sent(responses: number, now: number): void {
+  /** `weight` is the sum of `weightOf` the responses. */
+  sent(weight: number, now: number): void {
     const from = Math.max(this.resumeAt, now - burstMs);
-    this.resumeAt = Math.min(from + responses * responseMs, now + waitMsMax);
+    this.resumeAt = Math.min(from + weight * responseMs, now + waitMsMax);
   }
 }

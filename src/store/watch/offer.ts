@@ -8,6 +8,7 @@
  */
 import { rowsPerStep } from "../mvcc/keyspace.ts";
 import { EventBatch } from "./event-batch.ts";
+import { weightOf } from "./offer-pace.ts";
 import type { RevisionEvents } from "./revision-events.ts";
 import type { Stream } from "./stream.ts";
 import type { Watcher } from "./watcher.ts";
@@ -34,8 +35,8 @@ export class Offer {
   readonly first: number;
   /** Every watcher has had its turn. */
   isOver = false;
-  /** Responses sent so far. */
-  responses = 0;
+  /** Of the responses sent so far (offer-pace.ts). */
+  weight = 0;
   private readonly watchers: WatcherGroups;
   private readonly following: OfferModules["following"];
   /** The revision that is being matched, or else the last one. */
@@ -112,7 +113,7 @@ export class Offer {
       const batch = watcher.next > this.first ? this.batch.since(watcher.next) : this.batch;
       // Set before the delivery, because the sink may act on the stream.
       watcher.next = this.last + 1;
-      this.responses++;
+      this.weight += weightOf(batch.length);
       stream.deliver(watcher, batch, batch.lastRevision);
     } else if (!watcher.gone) fallBehind(stream, watcher);
     return 1 + Math.floor(this.batch.length / eventsPerUnit);

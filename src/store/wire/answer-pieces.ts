@@ -16,6 +16,11 @@ import {
 
 type Pieces = Uint8Array[];
 
+/** A range in a txn whose key-values are encoded already. Only `txnPieces` can encode such a txn. */
+export interface SplicedRange extends RangeResponse {
+  readonly encodedKvs?: readonly Uint8Array[];
+}
+
 /** Pairs between two steps at most, and bytes of them, about. */
 const pairsPerStep = 256;
 const bytesPerStep = 256 * 1024;
@@ -29,11 +34,15 @@ const streamedRangeTag = 0x0a;
 
 export function hasManyPairs({ responses }: TxnResponse): boolean {
   for (const { response_range, response_delete_range, response_txn } of responses) {
-    if (response_range !== undefined && response_range.kvs.length >= manyPairs) return true;
+    if (response_range !== undefined && isLarge(response_range)) return true;
     if (response_delete_range !== undefined && hasManyPrevious(response_delete_range)) return true;
     if (response_txn !== undefined && hasManyPairs(response_txn)) return true;
   }
   return false;
+}
+
+function isLarge({ kvs, encodedKvs }: SplicedRange): boolean {
+  return kvs.length >= manyPairs || encodedKvs !== undefined;
 }
 
 export function hasManyPrevious({ prev_kvs }: DeleteRangeResponse): boolean {
@@ -68,7 +77,7 @@ function* opPieces({
   response_delete_range,
   response_txn,
 }: ResponseOp): Steps<Pieces | null> {
-  if (response_range !== undefined && response_range.kvs.length >= manyPairs)
+  if (response_range !== undefined && isLarge(response_range))
     return nested(opTag.range, yield* rangePieces(response_range));
   if (response_delete_range !== undefined && hasManyPrevious(response_delete_range))
     return nested(opTag.deleteRange, yield* deletionPieces(response_delete_range));
@@ -77,8 +86,8 @@ function* opPieces({
   return null;
 }
 
-function* rangePieces({ header, kvs, more, count }: RangeResponse): Steps<Pieces> {
-  const pairs = yield* pairPieces(kvs, (some) => RangeResponse.encode({ kvs: some }));
+function* rangePieces({ header, kvs, encodedKvs, more, count }: SplicedRange): Steps<Pieces> {
+  const pairs = encodedKvs ?? (yield* pairPieces(kvs, (some) => RangeResponse.encode({ kvs: some })));
   return [RangeResponse.encode({ header }), ...pairs, RangeResponse.encode({ more, count })];
 }
 

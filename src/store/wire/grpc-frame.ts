@@ -166,14 +166,6 @@ export class GrpcDeframer {
   }
 }
 
-/** What stands before a message of `length` bytes that is not compressed. */
-export function grpcPrefix(length: number): Buffer {
-  const prefix = Buffer.allocUnsafe(grpcPrefixBytes);
-  prefix[0] = 0;
-  prefix.writeUInt32BE(length, 1);
-  return prefix;
-}
-
 /** `message` as one uncompressed frame, in one piece. */
 export function grpcFrame(message: Uint8Array): Buffer {
   const frame = Buffer.allocUnsafe(grpcPrefixBytes + message.length);

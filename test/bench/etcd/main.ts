@@ -30,7 +30,8 @@ async function burst(subject: Subject): Promise<Figures> {
   await using cluster = await BenchCluster.start(subject, 1, quota);
   await delay(15_000);
   const beforeMb = usageOf(cluster.pid(0)).residentMb;
-  for (const { load, total } of [workloads.large!, workloads.get!]) await generate(cluster.url(0), load(10 * total));
+  for (const { load, total } of [workloads.large!, workloads.get!])
+    await generate(cluster.url(0), load(10 * total));
   await delay(60_000);
   const { peakMb, residentMb } = usageOf(cluster.pid(0));
   return { beforeMb, peakMb, afterMb: residentMb };
@@ -95,8 +96,13 @@ const sizes = values.sizes.split(",").map(Number);
 const agent: Subject = { ...argosy, command: resolve(values.executable) };
 const known = [...Object.keys(workloads), "keys", "catch-up", "burst"];
 const chosen = positionals.length > 0 ? positionals : Object.keys(workloads);
-if ([runs, ...sizes].some((count) => !Number.isInteger(count) || count < 1) || chosen.some((name) => !known.includes(name))) {
-  console.error(`bench: --runs and --sizes take positive integers, and the workloads are ${known.join(", ")}`);
+if (
+  [runs, ...sizes].some((count) => !Number.isInteger(count) || count < 1) ||
+  chosen.some((name) => !known.includes(name))
+) {
+  console.error(
+    `bench: --runs and --sizes take positive integers, and the workloads are ${known.join(", ")}`,
+  );
   process.exit(2);
 }
 
@@ -105,7 +111,9 @@ if (values.allocations !== undefined) {
   for (const workload of chosen.flatMap((name) => workloads[name] ?? [])) {
     for (const [i, functions] of (await allocations(workload)).entries()) {
       const total = functions.reduce((sum, [, bytes]) => sum + bytes, 0);
-      console.log(`${workload.title}, ${i === 0 ? "leader" : "follower"}: ${total.toFixed(0)} bytes per request`);
+      console.log(
+        `${workload.title}, ${i === 0 ? "leader" : "follower"}: ${total.toFixed(0)} bytes per request`,
+      );
       for (const [name, bytes] of functions.slice(0, Number(values.allocations)))
         console.log(`${bytes.toFixed(0).padStart(8)}  ${name}`);
     }
@@ -113,7 +121,9 @@ if (values.allocations !== undefined) {
   process.exit(0);
 }
 
-console.log(`${await buildTools([agent, currentEtcd])}; ${cpus().length} CPUs, ${cpus()[0]?.model}; runs: ${runs}`);
+console.log(
+  `${await buildTools([agent, currentEtcd])}; ${cpus().length} CPUs, ${cpus()[0]?.model}; runs: ${runs}`,
+);
 console.log("Pairs are Argosy / etcd. Ratios are Argosy's median divided by etcd's.\n");
 row(
   "Workload (connections x clients)",

@@ -39,10 +39,12 @@ const counted =
     `${command} ${flag} ${total}`;
 const keys = (count: number, valueBytes: number): Load => `${put(some, valueBytes)(count)} --sequential-keys`;
 
-const get = (clients: string, more = ""): Workload["load"] => counted(`range 00000000 ${clients} ${more}`.trim());
+const get = (clients: string, more = ""): Workload["load"] =>
+  counted(`range 00000000 ${clients} ${more}`.trim());
 /** Writes the key 00000000. The tool's own keys have zero bytes, which no command line can name. */
 const oneKey = "--kind gateway-put --total 1";
-const list = (more = ""): Workload["load"] => counted(`range --prefix --conns 10 --clients 10 ${more}`.trim());
+const list = (more = ""): Workload["load"] =>
+  counted(`range --prefix --conns 10 --clients 10 ${more}`.trim());
 const stm = (locker: string): Workload["load"] =>
   counted(`stm --conns 10 --clients 10 --keys 1000 --keys-per-txn 2 --stm-locker ${locker}`);
 const http = (kind: string): Workload["load"] => counted(`--kind ${kind} --clients 100`);
@@ -64,7 +66,12 @@ export const workloads: Readonly<Record<string, Workload>> = {
     target: "follower",
   },
   get: { title: "Get, 100 x 1,000", total: 10_000, load: get(many), fill: oneKey },
-  "get-local": { title: "The same, serializable", total: 10_000, load: get(many, "--consistency s"), fill: oneKey },
+  "get-local": {
+    title: "The same, serializable",
+    total: 10_000,
+    load: get(many, "--consistency s"),
+    fill: oneKey,
+  },
   "get-single": { title: "Get, one client", total: 2000, load: get(one), fill: oneKey },
   list: { title: "List 500 keys of 2 KiB, 10 x 10", total: 200, load: list(), fill: keys(500, 2048) },
   "list-stream": { title: "The same as a stream", total: 200, load: list("--stream"), fill: keys(500, 2048) },
@@ -83,7 +90,11 @@ export const workloads: Readonly<Record<string, Workload>> = {
   stm: { title: "STM, 10 x 10", total: 2000, load: stm("stm") },
   "lock-client": { title: "STM under the client's lock", total: 200, load: stm("lock-client") },
   "lock-rpc": { title: "STM under the lock RPC", total: 200, load: stm("lock-rpc") },
-  "keep-alive": { title: "Lease keep-alive, 10 x 100", total: 10_000, load: counted(`lease-keepalive ${some}`) },
+  "keep-alive": {
+    title: "Lease keep-alive, 10 x 100",
+    total: 10_000,
+    load: counted(`lease-keepalive ${some}`),
+  },
   watch: {
     title: "Events for 1,000 watchers of one key",
     total: 300,

@@ -3,6 +3,7 @@ import fc from "fast-check";
 import { type Test, test } from "tap";
 import { finish } from "../../../src/base/steps.ts";
 import { KvError, type KvErrorCode } from "../../../src/store/errors.ts";
+import { txnPieces } from "../../../src/store/wire/answer-pieces.ts";
 import * as wire from "../../../src/store/wire/messages.ts";
 import type { Init } from "../../../src/store/wire/protobuf.ts";
 import { repetitions } from "../../support/repetitions.ts";
@@ -125,6 +126,32 @@ test("lists that share cached chunks say what a plain range says, whatever is wr
     { numRuns: repetitions(30) },
   );
   t.ok(shared > 20, `${shared} chunks were shared`);
+});
+
+test("a txn and a stream with encoded key-values say the same as with decoded ones", async (t) => {
+  const { store } = wide();
+  const txn = wire.TxnRequest.decode(
+    wire.TxnRequest.encode({
+      success: [
+        { request_range: everything },
+        { request_range: { key: Buffer.from("k003") } },
+        { request_txn: { success: [{ request_range: { ...everything, limit: 2, keys_only: true } }] } },
+      ],
+    }),
+  );
+  const spliced = Buffer.concat(finish(txnPieces(finish(store.readTxnSteps(txn, "encoded")))));
+  t.same(spliced, wire.TxnResponse.encode(finish(store.readTxnSteps(txn))));
+  for (const asked of [request(), request({ sort_target: 3, limit: 50 })]) {
+    const chunks: Uint8Array[] = [];
+    const pieces = store.encodedRangePieces(asked);
+    for (let done = false; !done; ) {
+      const next = pieces.next();
+      chunks.push(...(next.value?.kvs ?? []));
+      done = next.done === true;
+    }
+    const whole = store.range(asked);
+    t.equal(text({ ...whole, kvs: joined(chunks).kvs }), text(whole));
+  }
 });
 
 test("what is applied, compacted and written between two steps does not show", async (t) => {

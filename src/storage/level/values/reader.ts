@@ -48,13 +48,15 @@ export class ValueReader {
     this.#directory = options.directory;
   }
 
-  get(key: Uint8Array, pointerRow: Uint8Array): Uint8Array {
+  /** The value is a view of `scratch` if it fits. */
+  get(key: Uint8Array, pointerRow: Uint8Array, scratch: Buffer | null = null): Uint8Array {
     const pointer = readPointer(pointerRow);
     const { descriptor } = this.#file(pointer.file);
-    const record = Buffer.allocUnsafe(pointer.length);
+    const record =
+      scratch !== null && pointer.length <= scratch.length ? scratch : Buffer.allocUnsafe(pointer.length);
     let read: number;
     try {
-      read = fs.readSync(descriptor, record, 0, record.length, pointer.offset);
+      read = fs.readSync(descriptor, record, 0, pointer.length, pointer.offset);
     } catch (error) {
       throw this.#unreadable(pointer, error);
     }
