@@ -125,7 +125,12 @@ export interface ServerParts {
   /** The room on its disks; without it they are taken to have no end. */
   readonly disk?: DiskWatch;
   /** For the simulation, in which no turn takes time: how fine entries are cut that change much, and whether a turn ends after a step. */
-  readonly steps?: { readonly keysPerStep: number; readonly pauses: () => boolean };
+  readonly steps?: {
+    readonly keysPerStep: number;
+    /** Longer than usual, so that a few watchers make deliveries wait. */
+    readonly watchResponseMs: number;
+    readonly pauses: () => boolean;
+  };
   /** For `--force-new-cluster`, which has no meaning without it. */
   readonly forced?: ForceMarker;
   /** Makes the network; `listen` opens it. */

@@ -22,4 +22,5 @@ export const defaultStoreOptions: StoreOptions = {
   watchFragmentBytes: 1_572_864 + 512 * 1024,
   watchCatchUpRevisionsMax: 1000,
   watchWideChangesMin: 256,
+  watchResponseMs: 0.02,
 };

@@ -69,7 +69,10 @@ function createStore(context: ServerContext, storage: StorageSlot): State {
   const store = new Store(
     {
       ...{ leaseMinTtlSeconds, txnOperationsMax, watchFragmentBytes: requestBytesMax + receiveSlackBytes },
-      ...(parts.steps && { keysPerStep: parts.steps.keysPerStep }),
+      ...(parts.steps && {
+        keysPerStep: parts.steps.keysPerStep,
+        watchResponseMs: parts.steps.watchResponseMs,
+      }),
     },
     { records: storage, wake: () => watches.get().wake(), tokens: authBase.table },
   );

@@ -33,6 +33,8 @@ export interface WatchOptions {
   readonly watchCatchUpRevisionsMax: number;
   /** A revision with so many changes is offered in slices to those who are behind, too. */
   readonly watchWideChangesMin: number;
+  /** The time that one response to a synced watcher counts for (offer-pace.ts). */
+  readonly watchResponseMs: number;
 }
 
 export class WatchHub implements StreamHost {
@@ -51,7 +53,7 @@ export class WatchHub implements StreamHost {
   #checks: Iterator<void> | null = null;
   /** From revision cursor + 1 on, until every watcher has had its turn. */
   #offer: Offer | null = null;
-  readonly #pace = new OfferPace();
+  readonly #pace: OfferPace;
   /** The time of the current pump. */
   #now = 0;
   /** Of a wide revision that some who lag have come to. */
@@ -59,6 +61,7 @@ export class WatchHub implements StreamHost {
 
   constructor(options: WatchOptions, modules: { keyspace: Keyspace; wake: () => void }) {
     this.#options = options;
+    this.#pace = new OfferPace(options.watchResponseMs);
     this.#keyspace = modules.keyspace;
     this.#wake = modules.wake;
     this.#history = new EventHistory({ keyspace: modules.keyspace });

@@ -5,7 +5,6 @@
  *     1,000 watchers of one key: the first put is delivered at once, and later ones together every 20 to 80 ms
  */
 
-const responseMs = 0.02;
 /** A response with several events counts for as many, up to this number: they show that writes outrun the deliveries. */
 const weightMax = 4;
 /** The responses that fit in this time may follow each other without a wait. */
@@ -20,10 +19,15 @@ export function weightOf(events: number): number {
 export class OfferPace {
   /** No offer begins before this time. */
   resumeAt: number = Number.NEGATIVE_INFINITY;
+  readonly #responseMs: number;
+
+  constructor(responseMs: number) {
+    this.#responseMs = responseMs;
+  }
 
   /** `weight` is the sum of `weightOf` the responses. */
   sent(weight: number, now: number): void {
     const from = Math.max(this.resumeAt, now - burstMs);
-    this.resumeAt = Math.min(from + weight * responseMs, now + waitMsMax);
+    this.resumeAt = Math.min(from + weight * this.#responseMs, now + waitMsMax);
   }
 }

@@ -317,7 +317,7 @@ export class Host {
         snapshots,
         disk: room,
         // Others look at the state, and the process may die, between any two keys of a wide entry.
-        steps: { keysPerStep: 1, pauses: () => this.#pauses.chance(0.5) },
+        steps: { keysPerStep: 1, watchResponseMs: 2, pauses: () => this.#pauses.chance(0.5) },
         paths: { data: "/", state: "/db" },
         peers: network.open(identity.memberId, process),
       },

@@ -22,6 +22,7 @@ const tiny = {
   recentRevisionsMax: 3,
   watchCatchUpRevisionsMax: 4,
   watchWideChangesMin: 2,
+  watchResponseMs: 10,
 };
 
 /** One stream with watchers that check what they hear against the model, as they hear it. */
@@ -149,7 +150,11 @@ const action = fc.oneof(
   { weight: 8, arbitrary: fc.record({ type: fc.constant("step" as const), step: modelStep }) },
   {
     weight: 4,
-    arbitrary: fc.record({ type: fc.constant("pump" as const), budget: fc.constantFrom(1, 2, 5, 100) }),
+    arbitrary: fc.record({
+      type: fc.constant("pump" as const),
+      budget: fc.constantFrom(1, 2, 5, 100),
+      elapsedMs: fc.constantFrom(0, 1000),
+    }),
   },
   {
     weight: 2,
@@ -205,7 +210,7 @@ test("ordered, unique, without gaps, whole", async (t) => {
             take(world, action.step, model);
             break;
           case "pump":
-            world.pump(action.budget);
+            world.pump(action.budget, action.elapsedMs);
             break;
           case "resume": {
             const client = clients[action.client]!;
