@@ -53,6 +53,7 @@ export class Calls {
     const { login } = this.#modules;
     const memory = new ResponseMemory(kind, options.memory);
     try {
+      if (login?.isDue) await login.renew(undefined);
       let logins = 0;
       let failure = new KvError("kv.canceled");
       for (let attempt = 0; ; attempt++) {
@@ -89,6 +90,7 @@ export class Calls {
     const { signal } = patience;
     const { login } = this.#modules;
     try {
+      if (login?.isDue) await login.renew(undefined);
       let logins = 0;
       await reserveStream(options.memory);
       let failure = new KvError("kv.canceled");

@@ -17,6 +17,8 @@ export function needsLogin({ code }: KvError): boolean {
 export class Login {
   /** Undefined before the first login, and while authentication is disabled. */
   token: string | undefined;
+  /** True until a login has succeeded. A request without a token would run as the user of the client's certificate. */
+  isDue = true;
   readonly #authenticate: () => Promise<string>;
   #pending: Promise<void> | null = null;
 
@@ -40,5 +42,6 @@ export class Login {
       if (!(error instanceof KvError) || error.code !== "auth.not-enabled") throw error;
       this.token = undefined;
     }
+    this.isDue = false;
   }
 }

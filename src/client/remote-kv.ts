@@ -42,7 +42,7 @@ export interface RemoteKvOptions extends ConnectionsOptions {
    * may rightly take long (retry.ts) have to be on their way by then.
    */
   readonly requestTimeoutMs: number;
-  /** The user of all calls and watches. The client logs in whenever a server asks for a token or rejects the current one. */
+  /** The user of all calls and watches. The client logs in first, and again whenever a server asks for a token or rejects the current one. */
   readonly credentials?: Credentials | { readonly token: string } | undefined;
   /** Replaces `requestTimeoutMs` for a login. */
   readonly loginTimeoutMs?: number;

@@ -134,6 +134,7 @@ export class RemoteWatch implements WatchStream {
     const { signal } = this.#closed;
     while (!signal.aborted) {
       await pauseBefore(this.#attempts++, this.#connections.count, this.#clock, signal);
+      this.#isTokenRejected ||= this.#login?.isDue === true;
       if (this.#isTokenRejected && !(await this.#renewToken())) continue;
       const connection = await this.#connections.get().catch(() => null);
       if (signal.aborted) return;

@@ -18,6 +18,25 @@ function clientOf({ endpoint }: TestAgent, options: Partial<RemoteKvOptions> = {
   );
 }
 
+test("the first call has a token, because without one it would run as the user of a certificate", async (t) => {
+  const cluster = await startCluster(1, { ...fast, "bcrypt-cost": "4" });
+  const agent = cluster.agents[0]!;
+  const credentials = { name: "root", password: "secret" };
+  const [admin, client] = [
+    clientOf(agent, {}),
+    clientOf(agent, { credentials: { ...credentials, password: "wrong" } }),
+  ];
+  t.teardown(() => {
+    for (const each of [admin, client]) each.close();
+    return cluster.close();
+  });
+  await admin.call("UserAdd", credentials);
+  await admin.call("UserGrantRole", { user: "root", role: "root" });
+  await admin.call("AuthEnable", {});
+  await t.resolves(admin.call("AuthStatus", {}), "this call needs no token");
+  await t.rejects(client.call("AuthStatus", {}), { message: /authentication failed|auth\./ });
+});
+
 test("a watch and later calls log in again after a restart", async (t) => {
   const cluster = await startCluster(1, { ...fast, "bcrypt-cost": "4" });
   const agent = cluster.agents[0]!;
