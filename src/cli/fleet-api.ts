@@ -59,7 +59,10 @@ export class FleetApi {
   }
 
   /** Creates, replaces, or changes the desired state (fleet.md 1.5). */
-  async put(name: string, change: { options?: readonly UnitOption[]; desiredState?: Goal }): Promise<void> {
+  async put(
+    name: string,
+    change: { options?: readonly UnitOption[]; desiredState?: Goal; stop?: true },
+  ): Promise<void> {
     const options = change.options && regroupOptions(change.options);
     await this.#client.call("PUT /fleet/v1/units/:name", {
       params: { name },

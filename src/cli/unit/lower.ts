@@ -24,7 +24,8 @@ function lower(verb: string, done: string, goal: Goal): Handler {
         throw failure(`Unable to stop unit ${name} in state inactive`);
       const isStartedByOther =
         verb === "stop" && unit.desiredState === "loaded" && (await runningState(fleet, name)) !== undefined;
-      if (unit.desiredState !== goal || isStartedByOther) await fleet.put(name, { desiredState: goal });
+      if (isStartedByOther) await fleet.put(name, { desiredState: goal, stop: true });
+      else if (unit.desiredState !== goal) await fleet.put(name, { desiredState: goal });
       if (isGlobal(unit)) return unitOutcome(name, null, `Triggered global unit ${name} ${verb}`);
       lowered.push(name);
       if (!patience.block) return unitOutcome(name, null, `Triggered unit ${name} ${verb}`);

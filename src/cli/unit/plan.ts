@@ -21,8 +21,6 @@ export interface Plan {
   /** As a warning, but as it should be. */
   readonly remark?: string;
   readonly global: boolean;
-  /** The desired state of a unit that keeps its file. */
-  readonly desired?: string | undefined;
 }
 
 /** From which desired states a verb may replace the file: it must not stop what the user did not speak of. */
@@ -59,7 +57,7 @@ function planKnown(
   replace: boolean,
 ): Plan {
   const keep = (warning?: string): Plan => {
-    return { name, options: undefined, warning, global: isGlobal(known), desired: known.desiredState };
+    return { name, options: undefined, warning, global: isGlobal(known) };
   };
   if (!file) return keep();
   const local = file.options;

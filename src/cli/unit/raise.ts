@@ -21,7 +21,7 @@ function raise(verb: string, goal: Goal): Handler {
     const plans: Plan[] = [];
     for (const word of given.list("unit"))
       plans.push(await plan(fleet, unitWord(word), goal, given.flag("replace")));
-    for (const { name, options, file, warning, remark, global, desired } of plans) {
+    for (const { name, options, file, warning, remark, global } of plans) {
       if (warning) terminal.complain(`agent: ${warning}`);
       if (file)
         for (const { line, problem } of typos(name, file.text, file.options))
@@ -29,9 +29,7 @@ function raise(verb: string, goal: Goal): Handler {
       if (remark) forSteps(given, terminal).out(`${remark}\n`);
       // A submitted unit that runs already stays as it is: to submit is to hand the file in, not to stop.
       if (options) await fleet.put(name, { options, desiredState: goal });
-      // Nor does loading a loaded unit stop it, which another unit may have started.
-      else if (goal === "launched" || (goal === "loaded" && desired !== goal))
-        await fleet.put(name, { desiredState: goal });
+      else if (goal !== "inactive") await fleet.put(name, { desiredState: goal });
       // A step of its own there, and a line that scripts may look for. Global units have no state to tell.
       if (options && goal !== "inactive" && given.program === "fleetctl")
         terminal.out(`Unit ${name} ${global ? "" : "inactive"}\n`);

@@ -33,7 +33,7 @@ export const handleRestart: Handler = async (given, terminal) => {
       if (!seesEachOrder && !global && patience.block) await reached(fleet, name, "loaded", patience);
     } else if (await runningState(fleet, name)) {
       // Another unit has started it. Launching it would keep that process.
-      await patience.answer(() => fleet.put(name, { desiredState: "loaded" }));
+      await patience.answer(() => fleet.put(name, { desiredState: "loaded", stop: true }));
       await ended(fleet, name, patience);
     }
     await patience.answer(() => fleet.put(name, { desiredState: "launched" }));

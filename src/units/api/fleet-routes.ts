@@ -3,6 +3,7 @@ import { type Access, isReading, operators, readsUnits, viewers } from "../../ap
 import {
   choice,
   either,
+  flag,
   list,
   machineId,
   object,
@@ -61,7 +62,14 @@ export const fleetRoutes = {
       summary: "Create a unit or set its desired state",
       ...changing,
       dashboard: { accepts: isStartOrStop },
-      body: object({ name: optional(unitName), desiredState: optional(state), options }),
+      body: object({
+        name: optional(unitName),
+        desiredState: optional(state),
+        options,
+        stop: optional(
+          flag(true, "With `loaded`: also stop a loaded unit that another unit has started. Not in fleet."),
+        ),
+      }),
       response: null,
       statuses: [201, 204],
       event: ({ params, body }) =>

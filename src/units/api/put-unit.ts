@@ -25,7 +25,7 @@ export async function putUnit(
     return replyError(reply, 400, message);
   }
   const isLowered = body.desiredState === "loaded" && (await units.unit(name))?.currentState === "launched";
-  const change = await units.putUnit(name, body.options, body.desiredState);
+  const change = await units.putUnit(name, body.options, body.desiredState, { stop: body.stop });
   if (isLowered) lowered.add(name, performance.now());
   else lowered.delete(name);
   if (change.type === "refused") return replyError(reply, change.status, change.message);

@@ -6,12 +6,14 @@ export interface UnitBody {
   readonly name: string | undefined;
   readonly options: readonly UnitOption[];
   readonly desiredState: string | undefined;
+  /** Not in fleet: also stop a loaded unit that another unit has started. */
+  readonly stop: boolean;
 }
 
 /** Reads the first JSON value; field names in any case, unknown ones ignored. Throws Error with a text for the 400. */
 export function readUnitBody(text: string): UnitBody {
   const value = firstJson(text);
-  if (value === null) return { name: undefined, options: [], desiredState: undefined };
+  if (value === null) return { name: undefined, options: [], desiredState: undefined, stop: false };
   const fields = lowerCased(value, "Unit");
   const options = fields.options ?? [];
   if (!Array.isArray(options)) throw new Error("options is not a list");
@@ -19,6 +21,7 @@ export function readUnitBody(text: string): UnitBody {
     name: textOf(fields, "name"),
     options: options.map(readOption),
     desiredState: textOf(fields, "desiredstate"),
+    stop: fields.stop === true,
   };
 }
 

@@ -94,7 +94,12 @@ export interface UnitsService {
   /** Resolves when the unit runs at its machine, or has failed there, or after so long at most. Rejects with `units.no-leader`. */
   settled(name: string, withinMs: number): Promise<void>;
   /** PUT of fleet's API from its third check on (fleet.md 1.5). `desired` is as given, undefined if it was not. */
-  putUnit(name: string, options: readonly UnitOption[], desired: string | undefined): Promise<UnitChange>;
+  putUnit(
+    name: string,
+    options: readonly UnitOption[],
+    desired: string | undefined,
+    more?: { readonly stop?: boolean },
+  ): Promise<UnitChange>;
   deleteUnit(name: string): Promise<UnitChange>;
   /** The last value of a key counts. Errors: KvError. */
   setMetadata(changes: readonly MetadataChange[]): Promise<void>;

@@ -71,13 +71,14 @@ export class UnitStore {
     unit: string,
     options: readonly UnitOption[],
     desired: string | undefined,
+    { stop = false }: { readonly stop?: boolean } = {},
   ): Promise<{ change: UnitChange; revision: number }> {
     const nameProblem = unitNameProblem(unit);
     if (nameProblem) return refused(400, nameProblem);
     if (isReservedUnitName(unit)) return refused(400, 'unit names that begin with "argosy-" are reserved');
     for (let attempt = 0; attempt < attemptsMax; attempt++) {
       const stored = await this.read(unit);
-      const plan = planPut(unit, options, desired, stored);
+      const plan = planPut(unit, options, desired, stored, stop);
       if ("done" in plan) return plan.done;
       const isStopping = !plan.created && desired !== "launched";
       const answer = await this.#kv.txn(plan.request, isStopping ? { onFullDisk: "command" } : {});
@@ -128,6 +129,7 @@ function planPut(
   options: readonly UnitOption[],
   desiredText: string | undefined,
   stored: StoredUnit | null,
+  stop: boolean,
 ): Plan {
   const desired = desiredText ? desiredStateOf(desiredText) : "inactive";
   const text = serializeUnitFile(options);
@@ -148,8 +150,8 @@ function planPut(
     return { request: writeUnit(unit, { hash, text }, state, stored?.seen ?? null), created: true };
   }
   assert(stored, "an update without content targets an existing unit");
-  // A loaded unit can run because another unit wants it, so a repeated request to stop is a new order (Unit.order).
-  const isStop = desired === "loaded" && options.length === 0;
+  // A loaded unit can run because another unit wants it, so a request to stop it is a new order (Unit.order).
+  const isStop = desired === "loaded" && stop;
   if (stays && !isStop) {
     const { objectRevision, desiredRevision } = stored.seen;
     const revision = Math.max(objectRevision, desiredRevision);

@@ -283,11 +283,12 @@ export class UnitsModule implements UnitsService {
     name: string,
     options: readonly UnitOption[],
     desired: string | undefined,
+    more: { readonly stop?: boolean } = {},
   ): Promise<UnitChange> {
     const message = desired === "inactive" ? null : await this.#modules.guard?.refusal();
     if (message && (await this.#wouldStart(name, options, desired)))
       return { type: "refused", status: 409, message };
-    return this.#wrote(await this.#store.put(name, options, desired));
+    return this.#wrote(await this.#store.put(name, options, desired, more));
   }
 
   /** A unit can still be submitted, stopped and unloaded. */
