@@ -168,7 +168,7 @@ const startingRoutes: readonly RegExp[] = [
   /^POST \/argosy\/v1\/services\/:name\/(scale|restart|runs|rollback)$/,
   /^POST \/argosy\/v1\/projects\/:name\/(rollback|releases|releases\/rollback|drills)$/,
   /^POST \/argosy\/v1\/volumes\/:id\/(move|reset|revert|import|restore)$/,
-  /^POST \/argosy\/v1\/host-volumes\/(import|pull|settle|receive-\w+|pool-(receive|promote|clone|copy|move|drill))$/,
+  /^POST \/argosy\/v1\/host-volumes\/(import|pull|settle|receive-\w+|pool-(receive|promote|branch|clone|copy|move|drill))$/,
   /^GET \/argosy\/v1\/(services\/:name\/session|host-sessions\/:unit)$/,
 ];
 
