@@ -260,6 +260,7 @@ export class WatchHub implements StreamHost {
     this.#pace.sent(offer.weight - before, this.#now);
     if (offer.isOver) {
       this.#cursor = offer.last;
+      if (offer.isFull) this.#pace.reset();
       this.#offer = null;
     }
     return work;
@@ -285,7 +286,8 @@ export class WatchHub implements StreamHost {
       // Whoever had its turn goes to the end, so that a budget is shared fairly.
       this.#busy.delete(stream);
       left -= 1 + this.#serve(stream, left);
-      const waiting = stream.lagging.size > 0 || stream.progressWanted || stream.progressRound !== null;
+      const waiting =
+        stream.lagging.size > 0 || stream.progressWanted !== null || stream.progressRound !== null;
       // A blocked stream comes back with `resume`.
       if (waiting && !stream.ended && !stream.blocked) this.#busy.add(stream);
     }
@@ -309,8 +311,8 @@ export class WatchHub implements StreamHost {
       stream.flush();
     }
     if (stream.progressRound !== null) work += this.#notify(stream, stream.progressRound, budget - work);
-    if (stream.progressWanted && !stream.blocked && this.#isStreamServed(stream)) {
-      stream.progressWanted = false;
+    if (!stream.blocked && this.#isProgressDue(stream)) {
+      stream.progressWanted = null;
       stream.sendProgress(-1, this.#cursor);
     }
     return work;
@@ -334,18 +336,20 @@ export class WatchHub implements StreamHost {
   #hasWork(stream: Stream): boolean {
     if (stream.blocked) return false;
     if (stream.lagging.size > 0 || stream.progressRound !== null) return true;
-    return stream.progressWanted && this.#isStreamServed(stream);
+    return this.#isProgressDue(stream);
   }
 
-  #isStreamServed(stream: Stream): boolean {
-    if (stream.lagging.size > 0 || this.#cursor < this.revision) return false;
+  /** Later writes do not delay the response, or a busy store would never give one. */
+  #isProgressDue(stream: Stream): boolean {
+    if (stream.progressWanted === null || this.#cursor < stream.progressWanted || stream.lagging.size > 0)
+      return false;
     for (const watcher of stream.watchers.values()) if (!this.#isServed(watcher)) return false;
     return true;
   }
 
-  /** Everything up to the cursor was delivered, and the revision that it was to start at has come (etcd.md 5.6). */
+  /** Everything up to the cursor was delivered, and the cursor has reached the watcher's start or creation (etcd.md 5.6). */
   #isServed(watcher: Watcher): boolean {
-    return !watcher.lagging && watcher.start <= this.#cursor;
+    return !watcher.lagging && watcher.start <= this.#cursor && watcher.next <= this.#cursor + 1;
   }
 
   #sync(stream: Stream, watcher: Watcher): void {

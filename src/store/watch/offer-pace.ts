@@ -30,4 +30,9 @@ export class OfferPace {
     const from = Math.max(this.resumeAt, now - burstMs);
     this.resumeAt = Math.min(from + weight * this.#responseMs, now + waitMsMax);
   }
+
+  /** For an offer that had no room for more revisions. Waiting would merge nothing, and the backlog would grow. */
+  reset(): void {
+    this.resumeAt = Number.NEGATIVE_INFINITY;
+  }
 }

@@ -59,6 +59,10 @@ export class Offer {
     this.following = modules.following;
   }
 
+  get isFull(): boolean {
+    return this.bytes >= mergedBytesMax;
+  }
+
   /** Grows while changes are matched. */
   get last(): number {
     return this.revision.main;
@@ -81,7 +85,7 @@ export class Offer {
     if (!revision.readOn()) return rowsPerStep;
     if (this.sub < revision.changes.length) return this.match(this.sub++);
     this.bytes += revision.eventBytes;
-    const next = this.bytes < mergedBytesMax ? this.following?.(revision.main) : null;
+    const next = this.isFull ? null : this.following?.(revision.main);
     if (next) {
       this.revision = next;
       this.sub = 0;

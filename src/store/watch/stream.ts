@@ -54,8 +54,8 @@ export class Stream implements WatchStream {
   /** The sink said "wait". */
   blocked = false;
   ended = false;
-  /** Progress was asked for and not answered yet. */
-  progressWanted = false;
+  /** The store's revision at the latest request for progress, until it is answered. */
+  progressWanted: number | null = null;
   readonly #options: StreamOptions;
   readonly #sink: WatchSink;
   readonly #host: StreamHost;
@@ -102,7 +102,7 @@ export class Stream implements WatchStream {
 
   requestProgress(): void {
     if (this.ended) return;
-    this.progressWanted = true;
+    this.progressWanted = this.#host.revision;
     this.#host.wake(this);
   }
 

@@ -395,6 +395,38 @@ test("after many responses the next revisions wait, and after few they do not", 
   t.same(previous, ["1", "2"], "a compaction ends the wait, and removes nothing before the delivery");
 });
 
+test("a pause builds no backlog of large values, and progress neither starves nor precedes a watch", async (t) => {
+  const { world, stream, got } = listening();
+  const crowd = world.store.openWatch({ deliver: () => true, closed: () => {} });
+  for (let i = 0; i < 1000; i++) crowd.create({ key: Buffer.from("hot") });
+  stream.create({ key: Buffer.from("large") });
+  let lagMax = 0;
+  for (let tick = 0; tick < 100; tick++) {
+    put(world, "hot");
+    put(world, "large", "x".repeat(16_384));
+    if (tick === 50) stream.requestProgress();
+    for (let ms = 10; world.pump(500, ms); ms = 0);
+    lagMax = Math.max(lagMax, tick + 1 - got.flatMap(({ events }) => events).length);
+  }
+  t.ok(lagMax <= 10, `${lagMax} events behind, at one every 10 ms`);
+  t.equal(got.filter(({ watch_id }) => watch_id === -1).length, 1);
+
+  world.pumpAll();
+  for (let i = 0; i < 2; i++) {
+    put(world, "hot");
+    while (world.pump(500, 0));
+  }
+  t.type(world.store.pumpAt, "number", "deliveries wait");
+  got.length = 0;
+  stream.create({ key: Buffer.from("new"), progress_notify: true });
+  world.store.notifyProgress();
+  while (world.pump(500, 0));
+  t.same(
+    got.map(({ created }) => created),
+    [true],
+  );
+});
+
 test("a stream with many watchers catches up in slices too", async (t) => {
   const world = new StoreWorld();
   let room = 0;
