@@ -61,6 +61,11 @@ export class FakeDisks {
       const sides = [...disk.staged.keys()].map((generation) => ({ kind: "staged", generation }));
       const step = nextSettleStep({ hasActive: disk.active !== null, marker: disk.marker, sides }, records);
       if (!step) return;
+      if (step.type === "keep-staged") {
+        disk.kept.set(step.generation, disk.staged.get(step.generation)!);
+        disk.staged.delete(step.generation);
+        continue;
+      }
       if (step.type === "mark") disk.marker = step.generation;
       if (step.type === "keep") disk.kept.set(step.generation, disk.active!);
       if (step.type !== "mark") disk.active = step.type === "keep" ? null : disk.staged.get(step.generation)!;

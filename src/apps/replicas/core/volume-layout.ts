@@ -6,7 +6,7 @@
  *     .NAME.seed          the unit whose image's VOLUME it was seeded from, and the generation
  *     .NAME.staged-G      filled by a task, and active only once the record names this machine and G
  *     .NAME.filling-G     an empty directory that exists while a transfer writes to the staged one
- *     .NAME.kept-G        a former active directory
+ *     .NAME.kept-G        a former active directory, or a staged one that was replaced before it became active
  *     .NAME.partial-G     the image's files while they are copied
  *     .NAME.image-G       the same when complete, on their way into an empty active directory
  *     .NAME.sent-G        the listings of a copy to another host
@@ -33,7 +33,9 @@ export type SettleStep =
   | { readonly type: "keep"; readonly generation: number }
   | { readonly type: "mark"; readonly generation: number }
   /** Renames a staged directory to the active one. */
-  | { readonly type: "activate"; readonly generation: number };
+  | { readonly type: "activate"; readonly generation: number }
+  /** Renames a staged directory to a kept one. Its task was done, but the volume had other data again before this host activated it. */
+  | { readonly type: "keep-staged"; readonly generation: number };
 
 export function activePath(root: string, { owner, name }: VolumeName): string {
   return `${root}/${owner}/${name}`;
@@ -77,10 +79,12 @@ export function nextSettleStep(
   const { hasActive, marker } = disk;
   const instances = volumes.filter((volume) => isSameName(volume, name));
   const here = instances.find((volume) => volume.machine === machine);
-  if (!here) {
-    const isReplaced = instances.some(({ copies }) => copies.some((copy) => copy.machine === machine));
-    return hasActive && isReplaced ? { type: "keep", generation: marker } : null;
-  }
+  const copies = instances.flatMap((volume) => volume.copies).filter((copy) => copy.machine === machine);
+  const skipped = copies.find(
+    ({ generation }) => hasSide(disk, "staged", generation) && !hasSide(disk, "kept", generation),
+  );
+  if (skipped) return { type: "keep-staged", generation: skipped.generation };
+  if (!here) return hasActive && copies.length > 0 ? { type: "keep", generation: marker } : null;
   // A marker above the record's generation means that the store was restored from an older snapshot. The newer data stays,
   // unless a task has since staged its replacement.
   if (marker < here.generation || (marker > here.generation && hasSide(disk, "staged", here.generation)))

@@ -249,6 +249,11 @@ export class VolumeDirectories {
       });
       return syncDirectory(this.root);
     }
+    if (type === "keep-staged") {
+      const staged = this.sidePath(volume, { kind: "staged", generation });
+      await rename(staged, this.sidePath(volume, { kind: "kept", generation }));
+      return syncDirectory(dirname(active));
+    }
     const side = this.sidePath(volume, { kind: type === "keep" ? "kept" : "staged", generation });
     if (type === "keep" && hasSide(disk, "kept", generation))
       throw conflict(`cannot rename ${active}, because ${side} exists; move one of them away`);

@@ -232,7 +232,7 @@ export class HostVolumes {
     const modules = this.#modules;
     const { directories } = modules;
     await directories.recover().catch(() => {});
-    // Once the record names it, a staged directory is the volume's data, even if it has not been renamed yet.
+    // Once the record names it, a staged directory is the volume's data or a kept copy, even if it has not been renamed yet.
     if (state === "staged" && (await this.#isRecorded(volume, generation))) return;
     if (state === "any") {
       const isKept = hasSide(await directories.read(volume), "kept", generation);
@@ -249,10 +249,10 @@ export class HostVolumes {
   async #isRecorded(name: VolumeName, generation: number): Promise<boolean> {
     const { cluster, directories } = this.#modules;
     if ((await directories.read(name)).marker === generation) return true;
-    return knownVolumes(cluster, name.owner).some(
-      (volume) =>
-        isSameName(volume, name) && volume.machine === cluster.machine && volume.generation === generation,
-    );
+    return knownVolumes(cluster, name.owner)
+      .filter((volume) => isSameName(volume, name))
+      .flatMap((volume) => [volume, ...volume.copies])
+      .some((place) => place.machine === cluster.machine && place.generation === generation);
   }
 }
 

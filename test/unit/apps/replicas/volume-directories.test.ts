@@ -36,6 +36,11 @@ const cases = {
   ],
   "a reset": [{ data: "old" }, [volumeOf({ generation: 2 })], { ".data.kept-0": "old", [marker]: "2" }],
   "a move away": [{ data: "old" }, [movedAway], { ".data.kept-0": "old" }],
+  "a failover before the host has activated a restore": [
+    { data: "old", ".data.staged-2": "new" },
+    [{ ...movedAway, copies: [0, 2].map((generation) => ({ machine: "here", generation })) }],
+    { ".data.kept-0": "old", ".data.kept-2": "new" },
+  ],
   "a restored store": [{ data: "new", [marker]: "5" }, [volumeOf()], { data: "new", [marker]: "5" }],
   "an import after a restored store": [
     { data: "old", [marker]: "5", ".data.staged-2": "new" },
