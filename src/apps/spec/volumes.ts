@@ -104,6 +104,8 @@ export interface Failover {
   readonly generation?: number | undefined;
   /** The new host has every write whose response had passed the gate. */
   readonly hasAnsweredWrites?: true | undefined;
+  /** The tasks whose data the promoted copy did not have yet, such as a restore. */
+  readonly undoneTasks?: readonly number[] | undefined;
 }
 
 export function lossText({ time, from, to, lostSince, lostUntil, hasAnsweredWrites }: Failover): string {

@@ -14,13 +14,7 @@ import { type CommandContext, followOperation, resultOf } from "../operation/fol
 import { show } from "../output.ts";
 import { throughOutage } from "../response-errors.ts";
 import { ofVolume } from "../volume/names.ts";
-import {
-  awaitServices,
-  detachedResult,
-  readVolume,
-  reportProblems,
-  type TaskResult,
-} from "../volume/task.ts";
+import { awaitOutcome, detachedResult, readVolume, reportProblems, type TaskResult } from "../volume/task.ts";
 import { atOf } from "./flags.ts";
 import { followJob } from "./follow.ts";
 
@@ -95,11 +89,11 @@ async function outputOfOperation({ operation }: JobView, context: CommandContext
 
 async function resultOfPart({ task, problem }: RestorePart, context: CommandContext): Promise<TaskResult> {
   if (problem !== null) return { ...task!, results: [], problems: problem ? [problem] : [] };
-  const { volumes, services, host, warnings = [] } = task!;
+  const { volumes, warnings = [] } = task!;
   for (const warning of warnings) context.terminal.complain(`agent: warning: ${warning}`);
   const views = await Promise.all(volumes.map((id) => readVolume(id, context.client)));
   const results = views.filter((view) => view !== null);
-  return { ...task!, results, problems: await awaitServices(services, context, host) };
+  return { ...task!, results, problems: await awaitOutcome(task!, results, context) };
 }
 
 /** Waits only until the tasks have started. */

@@ -4,6 +4,7 @@ import {
   keptCopyLines,
   type TaskProgress,
   type TaskStart,
+  undoneProblem,
   type VolumeView,
 } from "../../apps/volumes/core/views.ts";
 import { shortDurationText } from "../../base/duration.ts";
@@ -32,7 +33,7 @@ const quietMs = 10_000;
 export interface TaskResult extends TaskStart {
   /** Its volumes when it was done. Empty with --detach. */
   readonly results: readonly VolumeView[];
-  /** One line for each service that did not become healthy afterwards. */
+  /** One line for each service that did not become healthy afterwards, and for each volume that has lost the task's data. */
   readonly problems: readonly string[];
 }
 
@@ -82,7 +83,25 @@ async function completeTask(start: TaskStart, outcome: string, context: CommandC
     results.push(volume);
     for (const line of keptCopyLines(volume)) steps.out(escaping`${line}\n`);
   }
-  return { ...start, ...done, results, problems: await awaitServices(done.services, context, done.host) };
+  return { ...start, ...done, results, problems: await awaitOutcome(done, results, context) };
+}
+
+/**
+ * Waits for the services of a task that is done, and returns its problems. If the host is lost meanwhile, they become healthy on the
+ * standby, whose copy may be from before the task.
+ */
+export async function awaitOutcome(
+  { task, services, host }: TaskStart,
+  volumes: readonly VolumeView[],
+  context: CommandContext,
+): Promise<string[]> {
+  const problems = await awaitServices(services, context, host);
+  for (const { id } of volumes.filter(({ standby }) => standby)) {
+    const volume = await readVolume(id, context.client);
+    const problem = volume && undoneProblem(volume, task!);
+    if (problem) problems.push(problem);
+  }
+  return problems;
 }
 
 /** Resolves with the last attempt when it is done. Throws CliError if it fails. */

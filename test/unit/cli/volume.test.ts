@@ -128,6 +128,26 @@ test("a failed task and an unhealthy service each exit with 1", async (t) => {
   t.match(await agent("volume restore --empty"), { code: 2 });
 });
 
+test("a restore fails if a promotion undoes it before the service is healthy", async (t) => {
+  const promoted = (undoneTasks?: number[]): Reply =>
+    volume({
+      copies: [copy(1, 60), copy(2, 90)],
+      standby: { lastFailover: { time: 90, from: "h1", to: "h3", undoneTasks } },
+    });
+  const restored = volume({ task: task("done"), standby: { lastFailover: null } });
+  const agent = await scripted(t, {
+    "/volumes/db/revert": [started],
+    "/operations/3": [operation("succeeded")],
+    "/volumes/db/data": [restored, promoted([7]), restored, promoted()],
+    "/rollouts": [service(1)],
+  });
+  t.match(await agent("volume restore db --copy 1"), {
+    code: 1,
+    err: /promotion of h3 has undone this command.* agent volume restore db\/data --copy 2 when h1 is up/,
+  });
+  t.match(await agent("volume restore db --copy 1"), { code: 0 }, "the standby had the restored data");
+});
+
 test("remove deletes only after a confirmation with the full ID", async (t) => {
   const agent = await scripted(t, {
     "/volumes/db": [volume({ copies: [copy(3, 0)] })],

@@ -76,6 +76,7 @@ export const volume = view<views.VolumeView>("Volume", {
           started: optional(choice("none", "some")),
           generation: optional(taskId),
           hasAnsweredWrites: optional(choice(true)),
+          undoneTasks: optional(list(taskId, "The tasks whose data the promoted copy did not have yet")),
         }),
       ),
     }),

@@ -149,3 +149,13 @@ export function keptCopyLines({ id, copies, task }: VolumeView): string[] {
         `${id}: the previous data is kept on ${copy.host}; delete it with agent volume remove ${id} --copy ${copy.id}`,
     );
 }
+
+/** Null unless a promotion has replaced the data of the task with a copy from before it. */
+export function undoneProblem({ id, copies, standby }: VolumeView, task: number): string | null {
+  const failover = standby?.lastFailover;
+  if (!failover?.undoneTasks?.includes(task)) return null;
+  const { from, to, time } = failover;
+  const copy = copies.find(({ keptAt }) => keptAt === time);
+  const other = copy ? `, or run agent volume restore ${id} --copy ${copy.id} when ${from} is up` : "";
+  return `the promotion of ${to} has undone this command, so ${id} has its earlier data again; repeat the command${other}`;
+}

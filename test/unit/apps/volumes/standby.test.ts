@@ -7,7 +7,7 @@ import {
   pruningOf,
   snapshotsOfVolume,
 } from "../../../../src/apps/volumes/standby/core/history.ts";
-import { wantedSize } from "../../../../src/apps/volumes/standby/core/pool.ts";
+import { promotionWarnings, wantedSize } from "../../../../src/apps/volumes/standby/core/pool.ts";
 
 const db = '  db: { image: box, volumes: ["data:/data"] }';
 
@@ -130,4 +130,19 @@ test("a pool grows into free disk space, up to twice its setting", async (t) => 
     [200, 0, 1000, 100],
   ])
     t.equal(wantedSize({ sizeBytes, freeBytes, spareBytes }, 100), wanted);
+});
+
+test("a promotion says what it undoes", async (t) => {
+  const name = { owner: "db", name: "data" };
+  for (const [copied, kind, hasData, wanted] of [
+    [5, "restore", true, /^$/],
+    [4, "restore", true, /undoes the restore of db\/data/],
+    [4, "reset", false, /undoes the reset/],
+    [4, "failover", true, /has earlier data/],
+    [null, "import", true, /starts empty/],
+  ] as const) {
+    const directories = copied === null ? [] : [{ ...name, generation: copied }];
+    const volume = { ...name, generation: 5, hasData, task: { id: 5, kind } };
+    t.match(promotionWarnings({ directories }, [volume]).join(), wanted);
+  }
 });

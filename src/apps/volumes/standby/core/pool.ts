@@ -1,6 +1,6 @@
 /** What the leader knows of a pool. */
 import { type Snapshot, sortedSnapshots } from "../../../replicas/core/pool-layout.ts";
-import { isSameName, type Volume, type VolumeName } from "../../../spec/volumes.ts";
+import { isSameName, type Volume, type VolumeName, volumeId } from "../../../spec/volumes.ts";
 
 export interface PooledDirectory extends VolumeName {
   readonly generation: number;
@@ -67,4 +67,27 @@ export function outdatedIn({ directories }: PoolReport, volumes: readonly Volume
       volume.hasData &&
       !directories.some((each) => isSameName(each, volume) && each.generation === volume.generation),
   );
+}
+
+/** The volumes whose data a promotion of the newest snapshot replaces with that of an earlier generation, or with none. */
+export function revertedBy({ directories }: PoolReport, volumes: readonly Volume[]): Volume[] {
+  return volumes.filter((volume) => {
+    const copied = directories.find((each) => isSameName(each, volume));
+    return copied ? copied.generation < volume.generation : volume.hasData;
+  });
+}
+
+/** What a promotion of the newest snapshot does to each volume that it does not have in its present generation. */
+export function promotionWarnings(report: PoolReport, volumes: readonly Volume[]): string[] {
+  const reverted = revertedBy(report, volumes);
+  return [...new Set([...reverted, ...outdatedIn(report, volumes)])].map((volume) => {
+    const { task, generation } = volume;
+    const id = volumeId(volume);
+    if (!report.directories.some((each) => isSameName(each, volume)))
+      return `the copy lacks ${id}, which starts empty`;
+    if (!reverted.includes(volume)) return `the copy has later data of ${id} than the store knows`;
+    return task?.id === generation && ["restore", "import", "reset"].includes(task.kind)
+      ? `this undoes the ${task.kind} of ${id}, because the copy is from before it`
+      : `the copy has earlier data of ${id}`;
+  });
 }

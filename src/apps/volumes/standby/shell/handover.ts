@@ -21,7 +21,7 @@ import type { TaskStart } from "../../core/views.ts";
 import type { RunningTask, TaskRecorder, VolumeLeader } from "../../shell/leader.ts";
 import { revoke } from "../core/pairing.ts";
 import { copyObstacle, failoverObstacle, isSound, urgentStep } from "../core/plan.ts";
-import { newestOf, outdatedIn, type PoolReport } from "../core/pool.ts";
+import { newestOf, outdatedIn, type PoolReport, promotionWarnings, revertedBy } from "../core/pool.ts";
 import { pooledVolumes } from "../core/project.ts";
 import type { Rounds } from "./rounds.ts";
 
@@ -138,16 +138,10 @@ export class Handover {
           assertNoImageDataOn(primary, state, cluster);
       return volumes;
     };
-    const outdated = outdatedIn(report, pooledVolumes(this.#project, cluster.catalog));
-    const isAbsent = (volume: Volume): boolean =>
-      !report.directories.some((each) => isSameName(each, volume));
     const host = hostName(primary, cluster);
     const warnings = [
       `the copy is from ${new Date(this.#timeOf(report)).toISOString().slice(0, 19)}Z; later writes stay in a kept copy on ${host}`,
-      ...outdated.map(
-        (each) =>
-          `the copy ${isAbsent(each) ? "lacks" : "has earlier data of"} ${volumeId(each)}${isAbsent(each) ? ", which starts empty" : ""}`,
-      ),
+      ...promotionWarnings(report, pooledVolumes(this.#project, cluster.catalog)),
       ...latestSpecsOf(this.#project, cluster.catalog)
         .filter((spec) => spec.standby && fits(spec, to, cluster) === false)
         .map(
@@ -193,6 +187,7 @@ export class Handover {
     const last = await this.#lastRound(task, force);
     const report = await this.#rounds.inspect(to, signal);
     const isComplete = report.ageMs !== null && outdatedIn(report, volumes).length === 0;
+    const undoneTasks = [...new Set(revertedBy(report, volumes).map(({ generation }) => generation))];
     const lostSince = this.#timeOf(report);
     const snapshot = last ?? newestOf(report)?.name;
     if (snapshot === undefined) throw conflict(`${hostName(to, leader.cluster)} has no complete copy`);
@@ -215,6 +210,7 @@ export class Handover {
         lostUntil: null,
         started: "none",
         generation: volumes[0]!.task!.id,
+        ...(undoneTasks.length > 0 && { undoneTasks }),
         ...(isGated &&
           pairing?.isPaired &&
           pairing.standby === to &&
