@@ -15,7 +15,7 @@ import { isSameName, type VolumeName } from "../../../spec/volumes.ts";
 import type { RequestOf, ResultOf } from "../../host/requests.ts";
 import type { Call } from "../../host/respond.ts";
 import { runScript } from "../../host/run-script.ts";
-import { sourcePath } from "../../host/sender.ts";
+import { sizeOf, sourcePath } from "../../host/sender.ts";
 import { covers, newestOf, type PooledDirectory, type PoolReport } from "../core/pool.ts";
 import { DirectRounds } from "./direct-rounds.ts";
 import { directoryInSnapshot, manifestOf } from "./manifest.ts";
@@ -226,15 +226,19 @@ export class Snapshots {
     const write = async (chunk: Uint8Array): Promise<void> => {
       output = (output + Buffer.from(chunk).toString("latin1")).slice(0, 1000);
     };
-    await runScript(
-      'exec btrfs filesystem du --summarize --raw "$@"',
-      [path],
-      { signal, write, isStrict: false },
-      this.#modules,
-    );
+    // btrfs leaves out small files, which it stores in its metadata, so the size comes from du, as that of the volume does.
+    const [sizeBytes] = await Promise.all([
+      sizeOf(path, signal, this.#modules),
+      runScript(
+        'exec btrfs filesystem du --summarize --raw "$@"',
+        [path],
+        { signal, write, isStrict: false },
+        this.#modules,
+      ),
+    ]);
     const [, total, own] = /^\s*(\d+)\s+(\d+)/m.exec(output) ?? [];
     if (total === undefined) throw conflict("btrfs did not report the size");
-    return { sizeBytes: Number(total), ownBytes: Number(own) };
+    return { sizeBytes: Math.max(sizeBytes ?? 0, Number(total)), ownBytes: Number(own) };
   }
 
   async drill({ project, isWanted }: RequestOf<"pool-drill">): Promise<PooledDirectory[]> {
