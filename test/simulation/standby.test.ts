@@ -235,9 +235,10 @@ test("a new project of the same name cannot restore the data of a removed one", 
   await project.pass(15_000);
   await project.deploy({ line });
   await project.pass(15_000);
-  const { operation } = await project.command("restore", () => world.backups.restore("db.shop/db", { at }));
-  await project.pass(10_000);
-  t.match(world.controller.operations.find(operation), { problem: "has no snapshot" });
+  t.match(
+    await project.command("restore", () => world.backups.restore("db.shop/db", { at })),
+    "has no snapshot",
+  );
 });
 
 test("these cases wait for a promotion", async (t) => {
@@ -382,7 +383,10 @@ test("a snapshot is restored here and into another project", async (t) => {
   const [at, last] = [Math.floor(world.clock.wallMs()), project.rowsOf("db.shop/db").at(-1).text];
   await project.deploy({ line: "", project: "check" });
   await project.pass(30_000);
-  t.match(await restore("db.shop/db", { at: at - 600_000 }), { problem: "has no snapshot that old" });
+  t.match(
+    await project.command("restore", () => world.backups.restore("db.shop/db", { at: at - 600_000 })),
+    "has no snapshot that old",
+  );
   t.match(
     await project.command("restore", () =>
       world.backups.restore("db.check/db", { from: "db.shop/db", backupOnly: true }),
@@ -402,6 +406,24 @@ test("a snapshot is restored here and into another project", async (t) => {
     result: { backups: [{ snapshotOf: "db.shop/db" }] },
   });
   t.notOk(project.rowsOf("web.shop/web").some(({ isGivenUp }) => isGivenUp));
+});
+
+test("a listed snapshot is restored exactly, or not at all", async (t) => {
+  const project = await started(t, { line, services: ["db"] });
+  const { world } = project;
+  await project.pass(60_000);
+  const { points } = await world.run(world.volumes.restorePoints("db.shop/db"));
+  const restore = ({ time }) =>
+    project.command("restore", () => world.backups.restore("db.shop/db", { at: time, exact: true }));
+  await project.pass(30_000);
+  project.rewinds.set("db.shop/db", 0);
+  const { operation } = await restore(points.at(-1));
+  await project.pass(10_000);
+  t.match(world.controller.operations.find(operation), {
+    state: "succeeded",
+    result: { backups: [{ time: points.at(-1).time }] },
+  });
+  t.match(await restore({ time: points.at(-1).time + 1 }), "has no restore point of");
 });
 
 test("only a restore of the whole pool replaces its subvolume, and the standby follows", async (t) => {

@@ -57,3 +57,10 @@ export function atOf(given: Arguments, now: number = Date.now()): number | undef
     `--at: ${JSON.stringify(text)} is not a time such as 2026-03-01T04:00:00Z, 2026-03-01, 2h or 7d`,
   );
 }
+
+/** Throws `cli.usage`. */
+export function exactOf(given: Arguments): boolean {
+  if (given.flag("exact") && given.maybe("at") === undefined)
+    throw usageError("--exact needs --at; agent volume restore-points lists the times");
+  return given.flag("exact");
+}

@@ -38,6 +38,7 @@ export const atOption: Readonly<Record<string, Option>> = {
 
 export const restoreOptions: Readonly<Record<string, Option>> = {
   ...atOption,
+  exact: explicitSwitch("Fail unless a snapshot or backup has exactly the time of --at"),
   from: explicitValue("Use a snapshot or backup of this other volume"),
   backup: explicitSwitch("Use a backup, although a snapshot may be closer to the time of --at"),
   only: explicitSwitch("Do not restore the other volumes of the replica"),

@@ -15,7 +15,7 @@ import { show } from "../output.ts";
 import { throughOutage } from "../response-errors.ts";
 import { ofVolume } from "../volume/names.ts";
 import { awaitOutcome, detachedResult, readVolume, reportProblems, type TaskResult } from "../volume/task.ts";
-import { atOf } from "./flags.ts";
+import { atOf, exactOf } from "./flags.ts";
 import { followJob } from "./follow.ts";
 
 interface RestoreOutput extends Report {
@@ -26,15 +26,23 @@ export const handleRestore: Handler = async (given, terminal) => {
   const [id, at, to, only] = [given.maybe("volume"), atOf(given), given.maybe("to"), given.flag("only")];
   if (given.flag("all") === (id !== undefined)) throw usageError("name one volume, or pass --all");
   const from = given.maybe("from");
-  if (id === undefined && ((to ?? from) !== undefined || only))
-    throw usageError("--all cannot be combined with --to, --from or --only");
+  const exact = exactOf(given);
+  if (id === undefined && ((to ?? from) !== undefined || only || exact))
+    throw usageError("--all cannot be combined with --to, --from, --exact or --only");
   const client = await connect(given, terminal);
   const context = { client, given, terminal };
   const job = await (id === undefined
     ? client.call("POST /argosy/v1/backup/restore", { body: { at } })
     : client.call("POST /argosy/v1/volumes/:id/restore", {
         ...ofVolume(id),
-        body: { at, to, only, from, ...(given.flag("backup") && { backupOnly: true }) },
+        body: {
+          at,
+          to,
+          only,
+          from,
+          ...(exact && { exact }),
+          ...(given.flag("backup") && { backupOnly: true }),
+        },
       }));
   const {
     backups,

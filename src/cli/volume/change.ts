@@ -2,6 +2,7 @@
 import type { VolumeView } from "../../apps/volumes/core/views.ts";
 import { escaping } from "../../base/printable.ts";
 import { binarySizeText } from "../../base/size-text.ts";
+import { exactOf } from "../backup/flags.ts";
 import type { Handler } from "../command.ts";
 import { connect } from "../connect.ts";
 import { usageError } from "../errors.ts";
@@ -42,6 +43,7 @@ export const handleRestore: Handler = async (given, terminal) => {
   const hasOthers =
     given.flag("all") ||
     given.flag("backup") ||
+    exactOf(given) ||
     (given.maybe("at") ?? given.maybe("from") ?? given.maybe("only")) !== undefined;
   if (id === undefined || hasOthers || (isEmpty && copy !== undefined))
     throw usageError(

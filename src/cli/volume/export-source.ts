@@ -2,7 +2,8 @@
 import type { IncomingMessage } from "node:http";
 import { chooseBackups, isoTime } from "../../apps/backup/core/snapshots.ts";
 import type { BackupView } from "../../apps/backup/core/views.ts";
-import { atOf } from "../backup/flags.ts";
+import { noPointText } from "../../apps/volumes/standby/core/history.ts";
+import { atOf, exactOf } from "../backup/flags.ts";
 import { listBackups } from "../backup/handlers.ts";
 import type { Arguments } from "../command.ts";
 import { failure, usageError } from "../errors.ts";
@@ -15,6 +16,7 @@ export interface ExportRequest {
   readonly copy: number | undefined;
   readonly stop: boolean;
   readonly at: number | undefined;
+  readonly exact: boolean;
   readonly backupOnly: boolean;
 }
 
@@ -37,6 +39,7 @@ export function exportRequestOf(given: Arguments): ExportRequest {
     copy: copyOf(given),
     stop: given.flag("stop"),
     at: atOf(given),
+    exact: exactOf(given),
     backupOnly: given.flag("backup"),
   };
   if (namesPoint(request) && (request.stop || request.copy !== undefined))
@@ -63,18 +66,21 @@ export async function exportSourceOf(request: ExportRequest, context: CommandCon
 
 /** As a restore does, it takes the newest snapshot or backup up to `at`. */
 async function restorePointOf(
-  { volume, at, backupOnly }: ExportRequest,
+  { volume, at, exact, backupOnly }: ExportRequest,
   context: CommandContext,
 ): Promise<ExportSource> {
   const { client } = context;
   const snapshots = backupOnly ? [] : await snapshotsOf(volume, context);
-  const [snapshot] = (snapshots[0] && chooseBackups(snapshots, [snapshots[0].volume], at ?? null)) ?? [];
+  const choose = <Point extends { volume: string; time: number }>(points: readonly Point[], id: string) =>
+    exact ? points.find(({ time }) => Math.floor(time) === at) : chooseBackups(points, [id], at ?? null)?.[0];
+  const snapshot = snapshots[0] && choose(snapshots, snapshots[0].volume);
   const isClose = snapshot !== undefined && at! - snapshot.time <= snapshotGapMs;
   const backups = isClose ? [] : await backupsOf(snapshots.length > 0, context);
   const id = snapshots[0]?.volume ?? backups[0]?.volume;
   if (id === undefined) throw failure(`${volume} has no backup; see agent backup list`);
   const points = [...snapshots, ...backups].sort((a, b) => b.time - a.time);
-  const [point] = chooseBackups(points, [id], at ?? null) ?? [];
+  const point = choose(points, id);
+  if (!point && exact) throw failure(noPointText(id, at!));
   if (!point)
     throw failure(
       `${id} has no ${backupOnly ? "backup" : "snapshot or backup"} that old; its oldest is from ${isoTime(points.at(-1)!.time)}`,
@@ -82,7 +88,11 @@ async function restorePointOf(
   const time = isoTime(point.time);
   if (!("snapshot" in point)) {
     const params = { id, time: String(Math.floor(point.time)) };
-    const open = () => client.download("GET /argosy/v1/volumes/:id/snapshots/:time/archive", { params });
+    const open = () =>
+      client.download("GET /argosy/v1/volumes/:id/snapshots/:time/archive", {
+        params,
+        query: exact ? { exact } : {},
+      });
     return { id, point: `the snapshot of ${time}`, stops: [], open };
   }
   if (point.kind !== "files")

@@ -63,6 +63,7 @@ export const volume: Group = {
       options: {
         stop: explicitSwitch("Stop the replicas during the export, instead of pausing them for a copy"),
         at: { ...atOption.at!, defaultDescription: "the present files" },
+        exact: restoreOptions.exact!,
         backup: restoreOptions.backup!,
         copy: explicitValue("Export this kept copy instead; agent volume status lists them"),
         ...common,

@@ -24,10 +24,13 @@ export const handleRestorePoints: Handler = async (given, terminal) => {
     );
     return [];
   });
+  // Without --exact, a point that has expired meanwhile would stand for an older one. Earlier releases do not have that flag.
+  const atFlags = (time: number): string =>
+    listed.exact ? `--at ${new Date(time).toISOString()} --exact` : `--at ${isoTime(time)}`;
   const points = [
     ...listed.points.map((point) => ({
       ...point,
-      flags: point.copy ? `--copy ${point.copy}` : `--at ${isoTime(point.time)}`,
+      flags: point.copy ? `--copy ${point.copy}` : atFlags(point.time),
     })),
     ...backups
       .filter(({ kind }) => kind === "files")
@@ -37,7 +40,7 @@ export const handleRestorePoints: Handler = async (given, terminal) => {
         host,
         sizeBytes: bytes,
         ownBytes: null,
-        flags: `--backup --at ${isoTime(time)}`,
+        flags: `--backup ${atFlags(time)}`,
       })),
   ].sort((a, b) => a.time - b.time);
   const sizeOf = (bytes: number | null): string | null => (bytes === null ? null : binarySizeText(bytes));

@@ -390,6 +390,8 @@ test("an export reads the restore point that its flags name, or is refused", asy
   for (const [flags, wanted] of [
     ["--at 2026-03-06", /^snapshot$/],
     ["--at 2026-03-03", /^backup$/],
+    ["--at 2026-03-02T00:00:00.000Z --exact", /^backup$/],
+    ["--at 2026-03-06 --exact", /no restore point of/],
     ["--at 2026-03-06 --backup", /agent backup dump db\/data --at 2026-03-04/],
     ["--at 2026-03-01", /no snapshot or backup that old/],
     ["--backup --copy 1", /cannot be combined/],

@@ -227,6 +227,7 @@ export const backupRoutes = {
           at,
           to: where(optional(text("h2", "A host name or machine ID")), { maxLength: 256 }),
           only: optional(flag(false, "Leave out the other volumes of the replica")),
+          exact: optional(flag(false, "Fail unless a snapshot or backup has exactly the time `at`")),
           backupOnly: optional(flag(false, "Use a backup, although a snapshot may be closer to `at`")),
           from: where(optional(text("db.shop/data", "Use a snapshot or backup of this volume")), {
             maxLength: 256,

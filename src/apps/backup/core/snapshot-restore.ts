@@ -1,5 +1,6 @@
 /** Decides whether a restore reads a snapshot in a project's pool instead of a backup, and what it then replaces. */
 
+import type { Snapshot } from "../../replicas/core/pool-layout.ts";
 import type { Cluster } from "../../services/core/observe.ts";
 import { conflict } from "../../spec/errors.ts";
 import { projectOf } from "../../spec/names.ts";
@@ -13,6 +14,7 @@ import {
   matchingVolume,
   writtenWith,
 } from "../../volumes/core/groups.ts";
+import { chooseSnapshot, noPointText, noSnapshotError } from "../../volumes/standby/core/history.ts";
 import { pooledVolumes } from "../../volumes/standby/core/project.ts";
 import type { RestorePlan } from "./restore.ts";
 import type { BackupView, RestoreRequest } from "./views.ts";
@@ -42,6 +44,18 @@ export function snapshotSourceOf(
     );
   }
   return to === undefined || machineNamed(to, cluster) === volume.machine ? volume : undefined;
+}
+
+/** Undefined if only a backup can serve the request. Throws ServiceError. */
+export function snapshotToRestore(
+  source: Volume,
+  snapshots: readonly Snapshot[],
+  { at, exact }: RestoreRequest,
+  mayUseBackup: boolean,
+): Snapshot | undefined {
+  const snapshot = chooseSnapshot(snapshots, at, exact);
+  if (snapshot || (mayUseBackup && !exact)) return snapshot;
+  throw exact ? conflict(noPointText(volumeId(source), at!)) : noSnapshotError(source, snapshots);
 }
 
 /** Whether every volume returns to its own state in one snapshot. */

@@ -50,6 +50,8 @@ export interface RestoreRequest {
   /** Reads the snapshots or backups of this volume. */
   readonly from?: string | undefined;
   readonly backupOnly?: boolean | undefined;
+  /** Only the snapshot or backup whose time is `at` will do. */
+  readonly exact?: boolean | undefined;
 }
 
 export interface ServiceRestoreRequest {

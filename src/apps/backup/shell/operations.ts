@@ -1,6 +1,7 @@
 /** The backup commands as the leader performs them. The routes have checked the types of the arguments. */
 
 import type { Grant } from "../../../api/core/access.ts";
+import { unlessAgentError } from "../../../base/errors.ts";
 import { isActive, type Operation } from "../../operations/core/records.ts";
 import type { Wait } from "../../operations/shell/changes.ts";
 import type { OperationRunner, RunningOperation } from "../../operations/shell/runner.ts";
@@ -14,11 +15,11 @@ import { findVolume, groupOf, isLive, matchingVolume, writersOf } from "../../vo
 import type { VolumeLeader } from "../../volumes/shell/leader.ts";
 import { assertHostsKnowPaths, isDirectoryId, restoreTarget } from "../core/directories.ts";
 import { jobOf, type Report, type RestoreIntent, type RestoreResult } from "../core/operations.ts";
-import { backupKeys } from "../core/records.ts";
+import { backupKeys, settingsIn } from "../core/records.ts";
 import { removableBackups } from "../core/removal.ts";
 import { type FoundBackup, listedId, projectAndName, underPresentIds } from "../core/renames.ts";
 import { planServiceRestore, type ServiceRestoreRecord } from "../core/service-restore.ts";
-import { snapshotSourceOf } from "../core/snapshot-restore.ts";
+import { snapshotSourceOf, snapshotToRestore } from "../core/snapshot-restore.ts";
 import { backupsOf } from "../core/snapshots.ts";
 import { policyOf, statusOf } from "../core/status.ts";
 import type {
@@ -37,6 +38,8 @@ import { requireSettings } from "./repository.ts";
 import { type RestoreOperation, VolumeRestore } from "./restores.ts";
 import { ServiceRestore, type ServiceRestoreOperation } from "./service-restore.ts";
 import { checkSetup, setUp } from "./setup.ts";
+
+const listMs = 5000;
 
 export class BackupOperations {
   readonly #leader: BackupLeader;
@@ -182,6 +185,8 @@ export class BackupOperations {
 
   async restore(text: string, request: RestoreRequest, user?: string): Promise<JobView> {
     const { catalog } = this.#leader.volumes.cluster;
+    if (request.exact && (request.at === undefined || isDirectoryId(text, catalog)))
+      throw conflict("--exact needs a volume and --at; see agent volume restore-points ID");
     if (isDirectoryId(text, catalog)) return this.#beginDirectoryRestore(text, request, user);
     // Only the repository knows the earlier IDs of a volume.
     const mayBeEarlierId = catalog
@@ -244,16 +249,26 @@ export class BackupOperations {
     user: string | undefined,
   ): Promise<JobView> {
     const requestedAt = Math.floor(this.#leader.modules.clock.wallMs());
-    const mayUseSnapshot =
-      volume !== null && snapshotSourceOf(volume, given, this.#leader.volumes.cluster) !== undefined;
+    const source =
+      volume === null ? undefined : snapshotSourceOf(volume, given, this.#leader.volumes.cluster);
+    if (source) await this.#assertRestorable(source, given);
     const id = await this.#leader.begin((cluster) => {
       const machines = new Set(cluster.catalog.allVolumes().map(({ machine }) => machine));
       const live = [...machines].filter((machine) => isLive(machine, cluster));
       const request: RestoreIntent = { ...given, volume, requestedAt, live };
       const result: RestoreResult = { backups: [], problems: [], parts: [], isPlanned: false };
       return { kind: "restore", subject: volume ?? "all lost volumes", user, request, result };
-    }, !mayUseSnapshot);
+    }, source === undefined);
     return this.#job(id);
+  }
+
+  /** A wrong time is rejected at once, because a failed operation would be a problem of the cluster. */
+  async #assertRestorable(source: Volume, request: RestoreRequest): Promise<void> {
+    const { volumes, modules, registry } = this.#leader;
+    const snapshots = await unlessAgentError(
+      volumes.briefly(source.machine, listMs, (signal) => modules.standbys!.snapshotsOf(source, signal)),
+    );
+    if (snapshots) snapshotToRestore(source, snapshots, request, Boolean(settingsIn(registry)));
   }
 
   async #found(): Promise<FoundBackup[]> {

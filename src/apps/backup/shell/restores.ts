@@ -11,7 +11,7 @@ import { outcomeLines } from "../../volumes/core/describe.ts";
 import { hasLiveStandby, isLive, writtenWith } from "../../volumes/core/groups.ts";
 import type { TaskRecorder, TaskRequest } from "../../volumes/shell/leader.ts";
 import { finishTask } from "../../volumes/shell/task-operation.ts";
-import { chooseSnapshot, noSnapshotError } from "../../volumes/standby/core/history.ts";
+import { noPointText } from "../../volumes/standby/core/history.ts";
 import { lostDirectoryLines } from "../core/directories.ts";
 import {
   backupLimits,
@@ -30,7 +30,12 @@ import {
   planRestoreFrom,
   type RestorePlan,
 } from "../core/restore.ts";
-import { isOwnSnapshot, planSnapshotRestore, snapshotSourceOf } from "../core/snapshot-restore.ts";
+import {
+  isOwnSnapshot,
+  planSnapshotRestore,
+  snapshotSourceOf,
+  snapshotToRestore,
+} from "../core/snapshot-restore.ts";
 import { type Backup, backupsOf, chooseBackups } from "../core/snapshots.ts";
 import { policyOf } from "../core/status.ts";
 import { problemLengthMax } from "./jobs.ts";
@@ -124,10 +129,9 @@ export class VolumeRestore {
     const source = snapshotSourceOf(volume, request, leader.volumes.cluster);
     if (!source) return null;
     const snapshots = await leader.modules.standbys!.snapshotsOf(source, signal);
-    const snapshot = chooseSnapshot(snapshots, at);
     const mayUseBackup = Boolean(settingsIn(leader.registry));
-    if (!snapshot && mayUseBackup) return null;
-    if (!snapshot) throw noSnapshotError(source, snapshots);
+    const snapshot = snapshotToRestore(source, snapshots, { ...request, at }, mayUseBackup);
+    if (!snapshot) return null;
     return {
       source: volumeId(source),
       time: snapshot.time,
@@ -227,6 +231,9 @@ export class VolumeRestore {
     };
     const choose: TaskRequest["choose"] = ({ cluster }) => {
       plan = decide(cluster);
+      const { volume, at, exact } = operation.record.request;
+      if (exact && !plan.backups.some(({ time }) => Math.floor(time) === at))
+        throw conflict(noPointText(volume!, at!));
       return { ...plan, isFromPool: isOwnSnapshot(plan.backups) };
     };
     return this.#startTask(choose, { save });

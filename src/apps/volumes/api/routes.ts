@@ -171,15 +171,16 @@ export const volumeRoutes = {
       roles: operators,
       permission: "agent",
       audit: () => true,
+      query: { exact: optional(flag(false, "Fail unless a snapshot has exactly that time")) },
       response: text("", "A POSIX tar archive"),
       responseType: tarType,
       errors,
       options: () => ({ exposeHeadRoute: false }),
       event: ({ params }) => volumeNote("export", [params.id]),
-      async handle({ params }, { volumes }, reply) {
+      async handle({ params, query }, { volumes }, reply) {
         if (!/^\d{1,15}$/.test(params.time))
           throw new ServiceError("services.invalid", "invalid time; see agent volume restore-points ID");
-        const request = { copy: null, stop: false, at: Number(params.time) };
+        const request = { copy: null, stop: false, at: Number(params.time), exact: query.exact === "true" };
         return sendArchive(reply, await volumes.download(params.id, request));
       },
     }),

@@ -2,6 +2,7 @@
 
 import {
   choice,
+  flag,
   integer,
   list,
   machineId,
@@ -105,4 +106,5 @@ export const restorePoints = object({
     }),
     "Oldest first",
   ),
+  exact: optional(flag(true, "The leader accepts `exact` with the time of a point")),
 });

@@ -144,10 +144,11 @@ export function phaseText({ kind, phase, host }: Pick<TaskView, "kind" | "phase"
 export function keptCopyLines({ id, copies, task }: VolumeView): string[] {
   return copies
     .filter(({ keptAt, cause }) => task !== null && cause !== switchoverCause && keptAt >= task.startedAt)
-    .map(
-      (copy) =>
-        `${id}: the previous data is kept on ${copy.host}; delete it with agent volume remove ${id} --copy ${copy.id}`,
-    );
+    .map((copy) => {
+      const undo =
+        copy.cause === "restore" ? `return to it with agent volume restore ${id} --copy ${copy.id}, or ` : "";
+      return `${id}: the previous data is kept on ${copy.host}; ${undo}delete it with agent volume remove ${id} --copy ${copy.id}`;
+    });
 }
 
 /** Null unless a promotion has replaced the data of the task with a copy from before it. */

@@ -18,6 +18,7 @@ export interface DownloadRequest {
   readonly stop: boolean;
   /** The newest snapshot up to this time, instead of the present files. */
   readonly at?: number;
+  readonly exact?: boolean | undefined;
 }
 
 const uploadWaitMs = 60_000;
@@ -67,9 +68,10 @@ export class Archives {
     await unpack(tar);
   }
 
-  async download(id: string, { copy, stop, at }: DownloadRequest): Promise<Readable> {
+  async download(id: string, { copy, stop, at, exact }: DownloadRequest): Promise<Readable> {
     const leader = this.#leader;
-    if (at !== undefined) return this.#standbys.exportSnapshot(findVolume(id, leader.cluster.catalog), at);
+    if (at !== undefined)
+      return this.#standbys.exportSnapshot(findVolume(id, leader.cluster.catalog), at, exact);
     const { volume, place } = await leader.awaitingHosts(() => {
       const volume = findVolume(id, leader.cluster.catalog);
       if (isHostPath(volume)) throw conflict(`${volumeId(volume)} is a host path; copy it on ${volume.host}`);

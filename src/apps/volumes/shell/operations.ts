@@ -117,9 +117,10 @@ export class VolumeOperations {
   }
 
   /** Snapshots and kept copies, oldest first. */
-  async restorePoints(id: string): Promise<{ volume: string; points: RestorePoint[] }> {
+  async restorePoints(id: string): Promise<{ volume: string; points: RestorePoint[]; exact?: true }> {
     const volume = findVolume(id, this.leader.cluster.catalog);
-    return { volume: volumeId(volume), points: await restorePointsOf(volume, this.standbys, this.leader) };
+    const points = await restorePointsOf(volume, this.standbys, this.leader);
+    return { volume: volumeId(volume), points, exact: true };
   }
 
   handOver(host: string): Promise<string | null> {

@@ -30,6 +30,7 @@ export async function restorePointsOf(
   const snapshots = source
     ? await leader.briefly(source.machine, measureMs, (signal) => standbys.snapshotsOf(source, signal))
     : [];
+  if (source) standbys.of(source).rounds.history.noteListed(snapshots);
   const points: RestorePoint[] = [];
   for (const copy of volume.copies) {
     const { id, keptAt: time, host, sizeBytes, subvolume } = copy;

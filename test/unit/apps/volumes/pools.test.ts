@@ -81,6 +81,8 @@ test("pools", { skip: lacksHosts || poolSkipReason() }, async (t) => {
       snapshot: first,
     });
     t.ok(total >= 2 ** 22 && ownBytes < total, `${ownBytes} of ${total}`);
+    const used = Number.parseInt(sh(base, `du -sB1 a/.standby/shop/snapshots/${first}/0/db.shop/data`), 10);
+    t.ok(total >= used, "small files count too");
   });
 
   await t.test("a nested subvolume is not left out silently", async (t) => {

@@ -29,9 +29,19 @@ export function snapshotsOfVolume(
     .sort((a, b) => a.time - b.time);
 }
 
-/** As for backups, `at` includes the whole of its second. */
-export function chooseSnapshot(snapshots: readonly Snapshot[], at: number | undefined): Snapshot | undefined {
+/** As for backups, `at` includes the whole of its second, unless it is `exact`. */
+export function chooseSnapshot(
+  snapshots: readonly Snapshot[],
+  at: number | undefined,
+  exact = false,
+): Snapshot | undefined {
+  if (exact) return snapshots.findLast(({ time }) => time === at);
   return snapshots.findLast(({ time }) => at === undefined || time <= at - (at % 1000) + 999);
+}
+
+/** For an `exact` time. */
+export function noPointText(id: string, at: number): string {
+  return `${id} has no restore point of ${new Date(at).toISOString()}, which may have expired; choose another with agent volume restore-points ${id}`;
 }
 
 export function noSnapshotError(source: Volume, [oldest]: readonly Snapshot[]): Error {
@@ -74,6 +84,8 @@ export interface Retention {
   readonly marks: readonly number[];
   /** They are being read, or are the base of the next transfer. */
   readonly needed: readonly string[];
+  /** A user has just seen them as restore points. They stay only while there is space. */
+  readonly listed?: readonly string[];
 }
 
 export interface Pruning {
@@ -87,7 +99,7 @@ export function pruningOf(
   report: Pick<PoolReport, "snapshots" | "freeBytes" | "sizeBytes">,
   retention: Retention,
 ): Pruning {
-  const { wallMs, skewMs, since, deploys, marks, needed } = retention;
+  const { wallMs, skewMs, since, deploys, marks, needed, listed = [] } = retention;
   const byTime = sortedSnapshots(report.snapshots).sort((a, b) => a.time - b.time);
   const statesAt = (times: readonly number[]): Set<Snapshot | undefined> =>
     new Set(times.map((mark) => byTime.findLast(({ time }) => time <= mark)));
@@ -97,13 +109,14 @@ export function pruningOf(
   // A deploy may be from before or after a step of the clock.
   const marked = statesAt([...marks, ...deploys.flatMap((time) => [time, time - skewMs])]);
   const newest = newestOf(report)?.name;
-  const spare = byTime.filter(({ name }) => name !== newest && !needed.includes(name));
+  const free = report.freeBytes / report.sizeBytes;
+  const held = free < freeShare.regular ? needed : [...needed, ...listed];
+  const spare = byTime.filter(({ name }) => name !== newest && !held.includes(name));
   const kept = spare.filter(
     (each) =>
       [minutes, hours, marked].some((set) => set.has(each)) && each.time + Math.max(0, skewMs) >= since,
   );
   const regular = kept.filter((each) => !marked.has(each));
-  const free = report.freeBytes / report.sizeBytes;
   // btrfs frees their space in the background, so the rest may not have to go.
   let early = free < freeShare.regular ? regular.slice(0, Math.ceil(regular.length / 4)) : [];
   if (free < freeShare.marked && regular.length === 0) early = kept.slice(0, 1);

@@ -1,6 +1,6 @@
 /** The clock of one project's snapshots, and the records about them. core/history.ts has the rules. */
 import { unlessAgentError } from "../../../../base/errors.ts";
-import { sortedSnapshots } from "../../../replicas/core/pool-layout.ts";
+import { type Snapshot, sortedSnapshots } from "../../../replicas/core/pool-layout.ts";
 import { hostName } from "../../../services/core/observe.ts";
 import type { StandbyRecord } from "../../../spec/volumes.ts";
 import type { VolumeLeader } from "../../shell/leader.ts";
@@ -11,6 +11,8 @@ import { pooledVolumes } from "../core/project.ts";
 /** Less is drift, and would only make the listed times waver. */
 const stepMsMin = 2000;
 const marksMax = 16;
+/** Only the latest snapshots of a list can be those of transfers, which would go within seconds. */
+const listing = { latest: 8, heldMs: 900_000, heldMax: 32 } as const;
 
 export class History {
   readonly #project: string;
@@ -18,6 +20,8 @@ export class History {
   /** From the leader's monotonic clock. */
   #offsetMs: number;
   #calm: Calm | undefined;
+  /** By name, until when a snapshot stays because it was listed. */
+  readonly #listed = new Map<string, number>();
 
   constructor(project: string, leader: VolumeLeader) {
     this.#project = project;
@@ -43,6 +47,15 @@ export class History {
   noteSnapshot(report: PoolReport): void {
     this.noteReport(report);
     this.#calm = calmAfter(this.#calm, report);
+  }
+
+  /** Gives a user the time to restore one of these snapshots, which are oldest first. */
+  noteListed(snapshots: readonly Snapshot[]): void {
+    for (const { name } of snapshots.slice(-listing.latest)) {
+      this.#listed.delete(name);
+      this.#listed.set(name, this.#leader.cluster.now + listing.heldMs);
+    }
+    for (const name of [...this.#listed.keys()].slice(0, -listing.heldMax)) this.#listed.delete(name);
   }
 
   noteEvent(text: string): Promise<void> {
@@ -75,6 +88,7 @@ export class History {
       // An idle project's snapshot may be much older than the change.
       marks: marks.filter((time, index) => this.now - time < dayMs || index >= marks.length - 2),
       needed: [...needed, ...calm.map(({ name }) => name)],
+      listed: [...this.#listed].flatMap(([name, until]) => (cluster.now < until ? name : [])),
     });
     if (early.length > 0) {
       const last = new Date(early.at(-1)!.time).toISOString().slice(0, 19);

@@ -21,7 +21,7 @@ import { directoryAt } from "../../core/tasks.ts";
 import type { StandbyView } from "../../core/views.ts";
 import { fillBySnapshot } from "../../shell/kept-copies.ts";
 import type { RunningTask, VolumeLeader } from "../../shell/leader.ts";
-import { chooseSnapshot, noSnapshotError, snapshotsOfVolume } from "../core/history.ts";
+import { chooseSnapshot, noPointText, noSnapshotError, snapshotsOfVolume } from "../core/history.ts";
 import { newestOf, outdatedIn } from "../core/pool.ts";
 import { type ChangeOperation, changeKinds, type Move } from "./changes.ts";
 import { assertHostsSuffice, problemOf } from "./hosts.ts";
@@ -97,11 +97,12 @@ export class Standbys {
     return machine ? { ...volume, machine, host: hostName(machine, cluster) } : undefined;
   }
 
-  /** A tar stream of the volume in its newest snapshot up to `at`. */
-  async exportSnapshot(volume: Volume, at: number): Promise<Readable> {
+  /** A tar stream of the volume in its newest snapshot up to `at`, or in that of this `exact` time. */
+  async exportSnapshot(volume: Volume, at: number, exact = false): Promise<Readable> {
     const source = this.snapshotSourceOf(volume) ?? volume;
     const snapshots = await this.snapshotsOf(source, this.#leader.signal);
-    const snapshot = chooseSnapshot(snapshots, at);
+    const snapshot = chooseSnapshot(snapshots, at, exact);
+    if (!snapshot && exact) throw conflict(noPointText(volumeId(volume), at));
     if (!snapshot) throw noSnapshotError(source, snapshots);
     return this.#export(source, snapshot.name);
   }
