@@ -1,4 +1,5 @@
 /** Decides which builds a deploy runs, for which platforms and in which order. */
+import { join } from "node:path";
 import type { Build } from "../../apps/formats/draft.ts";
 import type { ServiceFiles } from "../../apps/formats/read.ts";
 import { familiarName } from "../../apps/spec/image.ts";
@@ -30,10 +31,13 @@ export interface BuildPlan {
 
 /**
  * Equal for two builds exactly if they have the same inputs. Caches and tags do not change the image, a problem names its own line, and the
- * order of a mapping's keys means nothing.
+ * order of a mapping's keys means nothing. Nor does naming the default Dockerfile.
  */
 export function recipeOf({ cacheFrom: _from, cacheTo: _to, tags: _tags, problem, ...recipe }: Build): string {
-  return JSON.stringify([recipe, problem === undefined], (_key, value: unknown) =>
+  const dockerfile =
+    recipe.dockerfile ??
+    (recipe.dockerfileText === undefined ? join(recipe.context, "Dockerfile") : undefined);
+  return JSON.stringify([{ ...recipe, dockerfile }, problem === undefined], (_key, value: unknown) =>
     typeof value === "object" && value !== null && !Array.isArray(value)
       ? Object.fromEntries(Object.entries(value).sort(([a], [b]) => (a < b ? -1 : 1)))
       : value,

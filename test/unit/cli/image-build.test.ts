@@ -2,7 +2,7 @@
 import { spawnSync } from "node:child_process";
 import { chmodSync, existsSync, readFileSync } from "node:fs";
 import { test } from "tap";
-import { planBuilds } from "../../../src/cli/deploy/build-plan.ts";
+import { planBuilds, recipeOf } from "../../../src/cli/deploy/build-plan.ts";
 import { buildArgs, buildArguments, ignoredKeys, unsupported } from "../../../src/cli/image/build-flags.ts";
 import { missingFeatures, withoutLinkFlags } from "../../../src/cli/image/buildkit.ts";
 import { imageReferences } from "../../../src/cli/image/dockerfile.ts";
@@ -252,4 +252,10 @@ test("a build argument's value is in the engine's environment, unless the engine
     ),
     variables: { TOKEN: "a b", HTTP_PROXY: args.HTTP_PROXY },
   });
+});
+
+test("naming the default Dockerfile makes no other build", async (t) => {
+  const recipe = (dockerfile?: string): string => recipeOf({ context: "/app", dockerfile });
+  t.equal(recipe("/app/Dockerfile"), recipe());
+  t.not(recipe("/app/Containerfile"), recipe());
 });
