@@ -135,6 +135,7 @@ export class FakePools {
       return found;
     },
     "pool-clone": (machine, { from, to }) => this.#stage(machine, from, to),
+    "pool-measure": () => ({ sizeBytes: 0, ownBytes: 0 }),
     "pool-branch": (machine, { generation, sources, dryRun }) => {
       if (!dryRun) for (const from of sources) this.#stage(machine, from, { ...from, generation });
       return true;

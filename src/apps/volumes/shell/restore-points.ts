@@ -22,7 +22,11 @@ export async function restorePointsOf(
     if (!subvolume || !isLive(machine, leader.cluster) || clock.now() >= end) return {};
     const request = { project: projectOf(owner), owner, name, generation, snapshot };
     return leader
-      .briefly(machine, end - clock.now(), (signal) => hosts.pool(machine, "pool-measure", request, signal))
+      .briefly(machine, end - clock.now(), async (signal) => {
+        // A host that has just returned may not have renamed the copy yet.
+        if (snapshot === undefined) await leader.settle(machine, [volume], signal);
+        return hosts.pool(machine, "pool-measure", request, signal);
+      })
       .catch((error: unknown) => (error instanceof AgentError ? {} : Promise.reject(error)));
   };
   // The standby's snapshots can be restored after its promotion.
