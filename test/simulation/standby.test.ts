@@ -41,6 +41,15 @@ test("a lost primary is replaced, another standby is made, and the loss is repor
   }
 });
 
+test("a second failover leaves the problem of the first", async (t) => {
+  const project = await started(t);
+  for (const count of [1, 2]) {
+    await fault(project, "power loss", project.primary, 60_000);
+    await project.pass(120_000);
+    t.equal(problemsOf(project).filter(({ kind }) => kind === "standby-failover").length, count);
+  }
+});
+
 test("after a failed move and a rollback, the replicas have the fence of their version", async (t) => {
   for (const [first, second, lost] of [
     [line, off, "stop"],

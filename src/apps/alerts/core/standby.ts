@@ -27,7 +27,7 @@ export function standbyFindings(cluster: Cluster, lost: ReadonlyMap<string, stri
         project,
         causedBy: lost.get(machine ?? "") ?? null,
         holdMs: holdMs[problem.kind],
-        ...(problem.kind === "standby-failover" && { since: catalog.standby(project)!.failover!.time }),
+        ...(problem.kind === "standby-failover" && { since: problem.occurredAt! }),
       }),
     ),
   );

@@ -81,20 +81,25 @@ export function standbyProblems(project: string, cluster: Cluster): StandbyProbl
     const message = `the pool of ${project} on ${hosts} is over 90% full`;
     add("standby-space", message, remedy(deploy, "delete files or kept copies, or set a larger Standby and"));
   }
-  const [kept] = volumes.flatMap((volume) =>
-    volume.copies.filter(({ keptAt }) => keptAt === failover?.time).map((copy) => ({ volume, copy })),
-  );
+  const copies = volumes.flatMap((volume) => volume.copies.map((copy) => ({ volume, copy })));
   // A restore on the old host has brought those writes back.
   const isUndone = first?.host === failover?.from && first?.task?.kind === "restore";
-  if (failover && kept && !isUndone && wallMs - failover.time < failoverListedMs) {
-    // Each failover gets a message of its own.
-    const problemId = `standby-failover:${project}:${failover.time}`;
+  // Each failover gets a message of its own. The record describes only the last, so the earlier ones are known by their kept copies.
+  for (const [time, group] of Map.groupBy(copies, ({ copy }) => copy.keptAt)) {
+    const kept = group[0]!;
+    const isLast = time === failover?.time;
+    const isListed = isLast ? !isUndone : kept.copy.cause === "failover";
+    if (!isListed || wallMs - time >= failoverListedMs) continue;
+    const loss = isLast
+      ? lossText(failover)
+      : `failed over from ${kept.copy.host} earlier; the kept copy there may have writes that the standby lacked`;
+    const problemId = `standby-failover:${project}:${time}`;
     const reading = `agent volume export ${volumeId(kept.volume)} DIRECTORY --copy ${kept.copy.id}`;
-    add("standby-failover", `${project} ${lossText(failover)}`, {
+    add("standby-failover", `${project} ${loss}`, {
       id: problemId,
       ...acknowledgement(
         problemId,
-        failover.time,
+        time,
         `if you need them, get them with ${reading}, and likewise for the other kept copies in agent volume list; then`,
       ),
     });
