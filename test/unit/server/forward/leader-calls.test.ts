@@ -143,10 +143,10 @@ test("keepalives of one turn are one question, and each gets its own answer", as
       return wire.LeaseRenewed.encode({ TTLs: IDs.map((ID) => (ID === 5n ? 0 : Number(ID))) });
     },
   });
-  t.strictSame(await Promise.all([7n, 5n, 7n].map((ID) => renewals.renew(ID))), [7, 0, 7]);
+  t.strictSame(await Promise.all([7n, 5n, 7n].map((ID) => renewals.renew(ID, Number))), [7, 0, 7]);
   t.strictSame(questions, [[7n, 5n, 7n]]);
-  await t.rejects(renewals.renew(13n), { code: "kv.no-leader" });
-  const many = Array.from({ length: 2500 }, (_, i) => renewals.renew(BigInt(i + 100)));
+  await t.rejects(renewals.renew(13n, Number), { code: "kv.no-leader" });
+  const many = Array.from({ length: 2500 }, (_, i) => renewals.renew(BigInt(i + 100), Number));
   t.equal((await Promise.all(many)).length, 2500);
   t.strictSame(
     questions.slice(2).map((ids) => ids.length),

@@ -16,7 +16,7 @@ function world(total: number) {
     },
     later: () => state.later++,
     now: () => state.ms,
-    turn: { until: () => (state.ms + 3) as Instant },
+    turn: { until: () => (state.ms + 3) as Instant, leftOver() {} },
     fail: (error) => {
       state.failed = error;
     },

@@ -40,7 +40,7 @@ function lone() {
       send: (message) => void sent.push(message),
       clock,
       // Other work of clients has always used up the turn.
-      turn: { until: () => clock.now() },
+      turn: { until: () => clock.now(), leftOver() {} },
       logger: silent,
       fatal: (error) => {
         throw error;
