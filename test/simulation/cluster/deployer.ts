@@ -64,6 +64,9 @@ const staleMs = 4000;
 /** After this time the controller stops waiting for a host to confirm. */
 const confirmationMs = 10_000;
 
+/** Valid commands that a lost host makes the leader reject. */
+const dueToFaults = /no eligible host|could not be searched/;
+
 export class Deployer {
   readonly #modules: DeployerModules;
   /** The tick and attempt of each job unit. */
@@ -180,7 +183,7 @@ export class Deployer {
         (error: unknown) => {
           if (error instanceof AgentError && error.code !== "services.invalid")
             narrate(`${what}: ${error.message}`);
-          else if (!/no eligible host/.test(`${error}`)) violate(`${what}: ${(error as Error).stack}`);
+          else if (!dueToFaults.test(`${error}`)) violate(`${what}: ${(error as Error).stack}`);
         },
       );
     });
