@@ -133,16 +133,22 @@ row(
   "p99, ms",
   "Peak MB",
   "CPU µs per request",
+  "The generator's",
   "Bytes written per request",
 );
-row("---", ...Array(7).fill("--:"));
+row("---", ...Array(8).fill("--:"));
 for (const workload of chosen.flatMap((name) => workloads[name] ?? [])) {
   for (const size of sizes) {
     const total = size * workload.total;
     const once = (subject: Subject) => measure(subject, workload, { total, isWarm: values.warm === true });
     const both = await byTurns(runs, once, workload.server === "v2" ? debianEtcd : currentEtcd);
     const rate = workload.isPaced ? ["", ""] : [pair(both, "perSecond"), ratio(both, "perSecond")];
-    const cost = [pair(both, "peakMb"), pair(both, "cpuMicroseconds"), pair(both, "writtenBytes")];
+    const cost = [
+      pair(both, "peakMb"),
+      pair(both, "cpuMicroseconds", 1),
+      both[0].generatorMicroseconds!.toFixed(1),
+      pair(both, "writtenBytes"),
+    ];
     row(workload.title, total, ...rate, pair(both, "p99Ms", 1), ...cost);
   }
 }

@@ -6,7 +6,7 @@ import { setTimeout as delay } from "node:timers/promises";
 import { makeCertificate } from "../../../src/host/tls/certificate.ts";
 import { BenchCluster, within } from "../cluster.ts";
 import type { Subject } from "../server.ts";
-import { deviceBytes, generate, usageOf } from "./tools.ts";
+import { deviceBytes, generate, generatorSeconds, usageOf } from "./tools.ts";
 import type { Workload } from "./workloads.ts";
 
 export type Figures = Record<string, number>;
@@ -40,6 +40,7 @@ export async function measure(
   const cpuSeconds = () => usages().reduce((sum, usage) => sum + usage.cpuSeconds, 0);
   const bytesBefore = await deviceBytes(cluster.directory(0));
   const cpuBefore = cpuSeconds();
+  const generatorBefore = generatorSeconds();
   const { count, perSecond, p99Ms } = await generate(url, load);
   await delay(settleMs);
   return {
@@ -47,6 +48,7 @@ export async function measure(
     p99Ms,
     peakMb: Math.max(...usages().map(({ peakMb }) => peakMb)),
     cpuMicroseconds: (1e6 * (cpuSeconds() - cpuBefore)) / count,
+    generatorMicroseconds: (1e6 * (generatorSeconds() - generatorBefore)) / count,
     writtenBytes: ((await deviceBytes(cluster.directory(0))) - bytesBefore) / members / count,
   };
 }

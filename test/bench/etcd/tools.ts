@@ -74,6 +74,12 @@ export async function deviceBytes(path: string): Promise<number> {
   return existsSync(file) ? 512 * Number(readFileSync(file, "latin1").trim().split(/ +/)[6]) : Number.NaN;
 }
 
+/** The CPU time of the generators that have ended. */
+export function generatorSeconds(): number {
+  const stat = readFileSync("/proc/self/stat", "latin1").split(") ")[1]!.split(" ");
+  return (Number(stat[13]) + Number(stat[14])) / 100;
+}
+
 /** From /proc (proc(5)): CPU time and resident memory. */
 export function usageOf(pid: number): {
   cpuSeconds: number;

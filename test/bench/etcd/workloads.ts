@@ -51,13 +51,18 @@ const http = (kind: string): Workload["load"] => counted(`--kind ${kind} --clien
 
 export const workloads: Readonly<Record<string, Workload>> = {
   small: { title: "Put 256 B, 100 x 1,000", total: 10_000, load: put(many, 256) },
-  three: { title: "The same on three members", total: 8000, load: put(many, 256), members: 3 },
+  three: { title: "Put 256 B on three members, 100 x 1,000", total: 8000, load: put(many, 256), members: 3 },
   medium: { title: "Put 2 KiB, 10 x 100", total: 6000, load: put(some, 2048) },
   large: { title: "Put 16 KiB, 10 x 100", total: 2000, load: put(some, 16_384) },
   txn: { title: "Txn of 4 puts, 100 x 1,000", total: 5000, load: txn(many, 256) },
   tls: { title: "Put 256 B with TLS, 10 x 100", total: 8000, load: put(some, 256), server: "tls" },
   single: { title: "Put 256 B, one client", total: 1000, load: put(one, 256) },
-  "three-single": { title: "The same on three members", total: 500, load: put(one, 256), members: 3 },
+  "three-single": {
+    title: "Put 256 B on three members, one client",
+    total: 500,
+    load: put(one, 256),
+    members: 3,
+  },
   follower: {
     title: "The same through a follower",
     total: 500,
