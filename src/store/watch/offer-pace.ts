@@ -2,18 +2,21 @@
  * Spaces the offers of a hub. A response costs a client about ten times as much as one more event in it. So after many responses the next
  * offer waits, and the revisions of that time share one response per watcher. Few responses cause no wait.
  *
- *     1,000 watchers of one key: the first put is delivered at once, and later ones together every 20 to 80 ms
+ *     1,000 watchers of one key: the first put is delivered at once, and later ones together every 20 to 70 ms
  */
 
 /** A response with several events counts for as many, up to this number: they show that writes outrun the deliveries. */
 const weightMax = 4;
+/** But only after so many responses of one offer. Clients keep up with fewer, and would only get their events later. */
+const plainResponses = 128;
 /** The responses that fit in this time may follow each other without a wait. */
 const burstMs = 5;
 /** The interval at which etcd serves watchers that are behind. */
 const waitMsMax = 100;
 
-export function weightOf(events: number): number {
-  return Math.min(events, weightMax);
+/** Of a response that follows `earlier` ones in its offer. */
+export function weightOf(events: number, earlier: number): number {
+  return earlier < plainResponses ? 1 : Math.min(events, weightMax);
 }
 
 export class OfferPace {

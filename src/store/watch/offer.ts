@@ -117,7 +117,7 @@ export class Offer {
       const batch = watcher.next > this.first ? this.batch.since(watcher.next) : this.batch;
       // Set before the delivery, because the sink may act on the stream.
       watcher.next = this.last + 1;
-      this.weight += weightOf(batch.length);
+      this.weight += weightOf(batch.length, this.weight);
       stream.deliver(watcher, batch, batch.lastRevision);
     } else if (!watcher.gone) fallBehind(stream, watcher);
     return 1 + Math.floor(this.batch.length / eventsPerUnit);
