@@ -9,6 +9,7 @@ const mib = 2 ** 20;
 const fixedBytes = 128 * mib;
 /** The clients' share of a limit that was not chosen for this agent, and may be that of a whole machine. */
 const detectedClientBytesMax = 256 * mib;
+const listCacheBytesMax = 64 * mib;
 /** The largest message that gRPC clients accept. */
 const messageBytesMax = 2048 * mib;
 
@@ -20,6 +21,7 @@ export interface MemoryLimit {
 export interface MemoryShares {
   readonly clientBytes: number;
   readonly indexBytes: number;
+  readonly listCacheBytes: number;
   /** The largest single response, given the current size of the index. */
   responseBytes(indexBytes: number): number;
 }
@@ -51,6 +53,7 @@ export function memoryShares(
   return {
     clientBytes,
     indexBytes: Math.floor(Math.min(rest / 4, heapBytesMax / 2)),
+    listCacheBytes: Math.floor(Math.min(rest / 48, listCacheBytesMax)),
     responseBytes: (indexBytes) => Math.min((rest - share - indexBytes) / 2, 2 * messageBytesMax),
   };
 }

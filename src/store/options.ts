@@ -16,6 +16,7 @@ export const defaultStoreOptions: StoreOptions = {
   txnOperationsMax: 128,
   leaseMinTtlSeconds: 2,
   keysPerStep: 512,
+  listCacheBytesMax: 8 * 1024 * 1024,
   recentBytesMax: 2 * 1024 * 1024,
   recentRevisionsMax: 4096,
   watchAnswersPendingMax: 4096,

@@ -62,13 +62,16 @@ export async function recoverState(
 }
 
 function createStore(context: ServerContext, storage: StorageSlot): State {
-  const { options, parts, authBase, scope, clock, turn, logger, fatal, meters } = context;
+  const { options, parts, authBase, scope, clock, turn, logger, fatal, meters, memory } = context;
   const { requestBytesMax, txnOperationsMax } = options.limits;
   const watches = new ExtensionPoint<WatchPump>();
   const leaseMinTtlSeconds = Math.ceil((1.5 * options.electionMs) / 1000);
   const store = new Store(
     {
-      ...{ leaseMinTtlSeconds, txnOperationsMax, watchFragmentBytes: requestBytesMax + receiveSlackBytes },
+      leaseMinTtlSeconds,
+      txnOperationsMax,
+      watchFragmentBytes: requestBytesMax + receiveSlackBytes,
+      ...(memory && { listCacheBytesMax: memory.shares.listCacheBytes }),
       ...(parts.steps && {
         keysPerStep: parts.steps.keysPerStep,
         watchResponseMs: parts.steps.watchResponseMs,

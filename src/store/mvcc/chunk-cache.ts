@@ -11,17 +11,26 @@ export interface Chunk {
   readonly rows: readonly number[];
 }
 
-const bytesMax = 8 * 1024 * 1024;
+/** Beyond this many cached rows for each existing key, most are of overwritten values, which lists no longer ask for. */
+const rowsPerKeyMax = 2;
 
 interface Chunks {
   /** By `keyOf` the first row, the oldest first. */
   readonly byFirst: Map<number, Chunk>;
   bytes: number;
+  rows: number;
 }
 
 export class ChunkCache {
+  readonly #bytesMax: number;
+  readonly #liveKeys: () => number;
   /** Held weakly, so an idle store gives the memory back at the next full collection. */
   #chunks: WeakRef<Chunks> | null = null;
+
+  constructor(options: { readonly bytesMax: number }, modules: { readonly liveKeys: () => number }) {
+    this.#bytesMax = options.bytesMax;
+    this.#liveKeys = modules.liveKeys;
+  }
 
   /** The caller must compare the rows, because the key is not unique. */
   find(main: number, sub: number): Chunk | undefined {
@@ -31,15 +40,17 @@ export class ChunkCache {
   add(chunk: Chunk): void {
     let chunks = this.#chunks?.deref();
     if (chunks === undefined) {
-      chunks = { byFirst: new Map(), bytes: 0 };
+      chunks = { byFirst: new Map(), bytes: 0, rows: 0 };
       this.#chunks = new WeakRef(chunks);
     }
     const key = keyOf(chunk.rows[0]!, chunk.rows[1]!);
     remove(chunks, key);
     chunks.byFirst.set(key, chunk);
     chunks.bytes += memoryOf(chunk);
+    chunks.rows += rowCountOf(chunk);
+    const rowsMax = rowsPerKeyMax * this.#liveKeys();
     for (const oldest of chunks.byFirst.keys()) {
-      if (chunks.bytes <= bytesMax) break;
+      if (chunks.bytes <= this.#bytesMax && chunks.rows <= rowsMax) break;
       remove(chunks, oldest);
     }
   }
@@ -58,6 +69,11 @@ function remove(chunks: Chunks, key: number): void {
   if (chunk === undefined) return;
   chunks.byFirst.delete(key);
   chunks.bytes -= memoryOf(chunk);
+  chunks.rows -= rowCountOf(chunk);
+}
+
+function rowCountOf({ rows }: Chunk): number {
+  return rows.length / 3;
 }
 
 function memoryOf({ bytes, rows }: Chunk): number {

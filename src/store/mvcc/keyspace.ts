@@ -52,6 +52,8 @@ const noFacts: Facts = { created: 0, version: 0, value: emptyBytes };
 export interface KeyspaceOptions extends RecentOptions {
   /** Keys that an entry changes between two steps: less than a millisecond's work. */
   readonly keysPerStep: number;
+  /** Of each of the two caches of encoded lists: with values, and without. */
+  readonly listCacheBytesMax: number;
 }
 
 export class Keyspace {
@@ -63,8 +65,8 @@ export class Keyspace {
   /** Of the latest revisions, by number modulo their count: the keys that it changed, or null for many. */
   private readonly notedNames = new Array<string | string[] | null>(notedRevisions).fill(null);
   private readonly scan = new RowScan();
-  private readonly keyChunks = new ChunkCache();
-  private readonly valueChunks = new ChunkCache();
+  private readonly keyChunks: ChunkCache;
+  private readonly valueChunks: ChunkCache;
   private readonly loadedChanges = new LoadedChanges();
   /** Revisions that are being read in steps. */
   readonly pins: Pins;
@@ -90,6 +92,9 @@ export class Keyspace {
     this.keysPerStep = options.keysPerStep;
     this.records = modules.records;
     this.pins = new Pins({ ended: modules.unpinned ?? (() => {}) });
+    const liveKeys = (): number => this.liveKeys;
+    this.keyChunks = new ChunkCache({ bytesMax: options.listCacheBytesMax }, { liveKeys });
+    this.valueChunks = new ChunkCache({ bytesMax: options.listCacheBytesMax }, { liveKeys });
     this.recent = new Recent(options);
     this.recent.reset(firstRevision + 1);
   }

@@ -87,6 +87,12 @@ export const workloads: Readonly<Record<string, Workload>> = {
     load: counted("range --prefix --paginate --conns 2 --clients 2"),
     fill: keys(30_000, 1024),
   },
+  "list-uncached": {
+    title: "List 40,000 keys of 3 KiB in pages, 2 x 2",
+    total: 2,
+    load: counted("range --prefix --paginate --conns 2 --clients 2"),
+    fill: keys(40_000, 3072),
+  },
   mixed: {
     title: "Txns that put or list 100 keys, 10 x 100",
     total: 3000,

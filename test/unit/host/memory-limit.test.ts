@@ -55,6 +55,8 @@ test("the shares of a limit", async (t) => {
   t.same([small.clientBytes, small.indexBytes, small.responseBytes(0)], [64 * mib, 96 * mib, 160 * mib]);
   t.equal(memoryShares({ bytes: 24_576 * mib, source: "machine" }, options).clientBytes, 256 * mib);
   t.equal(memoryShares({ bytes: 24_576 * mib, source: "flag" }, options).clientBytes, 1024 * mib);
+  t.equal(small.listCacheBytes, 8 * mib);
+  t.equal(memoryShares({ bytes: 24_576 * mib, source: "machine" }, options).listCacheBytes, 64 * mib);
 });
 
 test("sizes as people type them", async (t) => {
