@@ -5,11 +5,11 @@ import { isReading } from "../api/core/access.ts";
 import type { Caller } from "../api/dashboard.ts";
 import type { HttpGuard, HttpKeys, HttpNeed, HttpVerdict } from "../api/http-guard.ts";
 import { recheckWith } from "../api/upgrades.ts";
+import { registryPrefix } from "../base/agent-keys.ts";
 import { prefixEnd, utf8 } from "../base/bytes.ts";
 import { networkConfigKey } from "../network/api/network-config.ts";
 import { relayedHeader } from "../store/kv.ts";
 import { fleetUrls } from "../units/api/fleet-routes.ts";
-import { registryPrefix } from "../units/core/registry.ts";
 import { routeAccess } from "./routes.ts";
 
 interface GuardOptions {

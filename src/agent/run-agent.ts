@@ -2,10 +2,10 @@
 
 import { availableParallelism } from "node:os";
 import { AssertionFailure } from "../base/assert.ts";
+import { ConfigError } from "../base/config-error.ts";
 import { AgentError, messageOf } from "../base/errors.ts";
 import { printableLines } from "../base/printable.ts";
 import type { AgentConfig } from "../config/config.ts";
-import { ConfigError } from "../config/values.ts";
 import { SystemRandom, systemClock } from "../host/clock.ts";
 import { paceCollector } from "../host/collector.ts";
 import { CompilerPace } from "../host/compiler.ts";
@@ -16,9 +16,9 @@ import { lowerOwnOomScore } from "../host/oom-score.ts";
 import { nameProcess } from "../host/process-name.ts";
 import { ProcessMemory } from "../host/spare-memory.ts";
 import { unblockSigusr1 } from "../host/unblock-signal.ts";
-import { asWorker } from "../server/bootstrap/as-worker.ts";
 import { notifyReady } from "../units/systemd/notify.ts";
 import { type Agent, type AgentModules, startAgent } from "./agent.ts";
+import { asWorker } from "./as-worker.ts";
 
 /** Something to say as soon as there is a log. */
 export interface Remark {

@@ -2,12 +2,12 @@
 import { mkdirSync, rmSync, symlinkSync } from "node:fs";
 import { dirname } from "node:path";
 import { assert } from "../base/assert.ts";
+import { ConfigError } from "../base/config-error.ts";
 import { errnoOf } from "../base/errors.ts";
 import { lazy } from "../base/lazy.ts";
 import type { Clock, Logger } from "../base/ports.ts";
 import type { Scope } from "../base/scope.ts";
 import { RemoteKv } from "../client/remote-kv.ts";
-import { ConfigError } from "../config/values.ts";
 import { isLocalAddress } from "../host/port-probe.ts";
 import type { Dialing } from "../host/tls/dialing.ts";
 import type { TlsPolicy } from "../host/tls/tls-port.ts";

@@ -1,9 +1,9 @@
 /** Turns the agent's error responses into the errors that commands print. */
 import { setTimeout as sleep } from "node:timers/promises";
 import type { RouteKey } from "../api/core/request.ts";
-import type { SpecLocation } from "../apps/spec/errors.ts";
 import { jsonOrNull } from "../base/json.ts";
 import { agentVersion } from "../base/version.ts";
+import type { SpecLocation } from "../records/core/service-error.ts";
 import type { Access } from "./cluster-kind.ts";
 import { CliError, failure } from "./errors.ts";
 

@@ -1,29 +1,11 @@
 /** How a new member learns who else is in its cluster, where `--initial-cluster` does not say it (etcd.md 17.2, 17.3). */
 
 import { withHost } from "../base/address-text.ts";
+import { ConfigError } from "../base/config-error.ts";
 import type { DialTls } from "../host/tls/port-tls.ts";
+import { endpointUrls } from "../host/urls.ts";
+import type { Bootstrap } from "../server/options.ts";
 import { type RunFlags, read } from "./flags.ts";
-import { endpointUrls } from "./urls.ts";
-import { ConfigError } from "./values.ts";
-
-export type Bootstrap =
-  | { readonly type: "service"; readonly url: string; readonly whenFull: "exit" | "proxy" }
-  | {
-      readonly type: "cluster";
-      /** What the new cluster is called there. */
-      readonly token: string;
-      readonly endpoints: readonly string[];
-      /** How this agent shows itself there. */
-      readonly dial: DialTls;
-      /** Who it is there, where auth is on. */
-      readonly user: { readonly name: string; readonly password: string } | null;
-    }
-  | {
-      readonly type: "dns";
-      readonly domain: string;
-      /** Stands behind `_etcd-server` in the names of the records. */
-      readonly suffix: string;
-    };
 
 const flagsOf = ["initial-cluster", "discovery", "discovery-srv", "discovery-endpoints"] as const;
 

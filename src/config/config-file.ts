@@ -7,9 +7,9 @@
  *     public_ip = 10.0.0.1    # comment
  */
 import { readFileSync } from "node:fs";
+import { ConfigError } from "../base/config-error.ts";
 import { errnoOf, messageOf } from "../base/errors.ts";
 import { decodeTextFile, textProblem, withLineFeeds } from "../base/text-file.ts";
-import { ConfigError } from "./values.ts";
 
 export interface Setting {
   readonly flag: string;

@@ -5,101 +5,40 @@
 
 import { hostname } from "node:os";
 import type { GrpcServerOptions } from "../api/transport/grpc-server-options.ts";
+import { ConfigError } from "../base/config-error.ts";
+import type { AgentSettings, StoreConfig } from "../context/settings.ts";
 import type { LogOptions } from "../host/logger.ts";
-import type { PeerTls } from "../host/tls/port-tls.ts";
-import type { NetworkFlags } from "../network/shell/options.ts";
-import { type AuthOptions, parseAuth } from "./auth.ts";
-import { type Bootstrap, parseBootstrap } from "./bootstrap.ts";
-import { type RunFlags, read } from "./flags.ts";
-import { type FleetPortConfig, parseFleetPort } from "./fleet.ts";
-import { type GatewayConfig, parseGateway } from "./gateway.ts";
-import { parseGrpc } from "./grpc.ts";
-import { type LimitsConfig, parseLimits, receiveSlackBytes } from "./limits.ts";
-import { parseLog } from "./log.ts";
-import { type MaintenanceConfig, parseEtcdVersion, parseMaintenance, parseMetrics } from "./maintenance.ts";
-import { type MembershipConfig, parseMembership } from "./membership.ts";
-import { parseNetwork } from "./network.ts";
-import { flagAskingForTls, parsePeerTls, parseTls, type TlsConfig } from "./tls.ts";
 import {
   endpointUrls,
+  isLoopback,
   isTls,
   type ListenAddress,
   limitWildcards,
   listenAddresses,
   placeOf,
   urls,
-} from "./urls.ts";
-import { ConfigError } from "./values.ts";
+} from "../host/urls.ts";
+import { parseInitialCluster } from "../server/initial-cluster.ts";
+import type { ServerConfig } from "../server/options.ts";
+import { receiveSlackBytes } from "../server/options.ts";
+import { parseAuth } from "./auth.ts";
+import { parseBootstrap } from "./bootstrap.ts";
+import { type RunFlags, read } from "./flags.ts";
+import { type FleetPortConfig, parseFleetPort } from "./fleet.ts";
+import { type GatewayConfig, parseGateway } from "./gateway.ts";
+import { parseGrpc } from "./grpc.ts";
+import { parseLimits } from "./limits.ts";
+import { parseLog } from "./log.ts";
+import { parseEtcdVersion, parseMaintenance, parseMetrics } from "./maintenance.ts";
+import { parseMembership } from "./membership.ts";
+import { parseNetwork } from "./network.ts";
+import { flagAskingForTls, parsePeerTls, parseTls, type TlsConfig } from "./tls.ts";
 
-/** One member as `--initial-cluster` names it. Peer URLs are sorted. */
-export interface InitialMember {
-  readonly name: string;
-  readonly peerUrls: readonly string[];
-}
-
-/** What a raft member needs besides what every agent needs. */
-export interface ServerConfig {
-  readonly dataDir: string;
-  /** Where a new member has its log; undefined: in the data directory. */
-  readonly walDir?: string | undefined;
-  readonly initialCluster: readonly InitialMember[];
-  readonly clusterToken: string;
-  /** Where a first start learns who else is in the cluster; absent: `initialCluster` says it. */
-  readonly bootstrap?: Bootstrap | undefined;
-  readonly advertisePeerUrls: readonly string[];
-  readonly listenPeer: readonly ListenAddress[];
-  /** Absent: peers are plain. */
-  readonly peerTls?: PeerTls;
-  readonly heartbeatMs: number;
-  readonly idleHeartbeatMs: number;
-  readonly electionMs: number;
-  /** A snapshot is recorded, and the log cut, after this many entries or bytes, whichever comes first. */
-  readonly snapshotCount: number;
-  readonly snapshotBytes: number;
-  /** Entries that stay in the log behind a snapshot. A follower that lacks older ones is sent a snapshot. */
-  readonly catchUpEntries: number;
-  /** Watchers that asked for it, and heard nothing since, are told this often how far they are (etcd.md 5.12). */
-  readonly watchProgressMs: number;
-  readonly auth: AuthOptions;
-  readonly membership: MembershipConfig;
-  readonly maintenance: MaintenanceConfig;
-  readonly limits: LimitsConfig;
-}
-
-/** Where the key-value store is: in this process, at our servers, or an etcd cluster that somebody else runs. */
-export type StoreConfig =
-  | { readonly type: "member"; readonly server: ServerConfig }
-  | { readonly type: "servers"; readonly endpoints: readonly string[] }
-  | { readonly type: "etcd"; readonly endpoints: readonly string[] };
-
-export interface AgentConfig {
-  readonly name: string;
-  /** A server has a raft member; an agent that uses an external etcd is a worker of that. */
-  readonly role: "server" | "worker";
-  readonly dataDir: string;
-  readonly store: StoreConfig;
-  readonly listenClient: readonly ListenAddress[];
-  readonly advertiseClientUrls: readonly string[];
+export interface AgentConfig extends AgentSettings {
   readonly tls: TlsConfig;
-  /** How long a machine may be silent before its units move (fleet.md 10, agent_ttl). */
-  readonly agentTtlMs: number;
-  readonly metadata: Readonly<Record<string, string>>;
-  readonly units: "auto" | "off";
-  /** True if a flag or `agent init` asks for units, so that a host that cannot run them has a problem before one is submitted. */
-  readonly areUnitsRequested: boolean;
   /** Units start even if others can write the store without credentials. */
   readonly allowsUnauthenticatedUnits: boolean;
-  /** Who runs them. auto: systemd where it is process 1, our own supervisor elsewhere. */
-  readonly unitDriver: "auto" | "systemd" | "embedded";
-  /** Whether units run on when the agent is told to stop, or go to other machines first. */
-  readonly onStop: "keep" | "leave";
   readonly fleet: FleetPortConfig;
-  readonly network: NetworkFlags;
-  /** Unix socket on which the CNI plugin reaches this agent; null: none. */
-  readonly cniSocket: string | null;
-  readonly servesDns: boolean;
-  /** SkyDNS keys start the DNS server. Not by default in a plain cluster, whose own SkyDNS may need the port. */
-  readonly servesSkydnsAlone: boolean;
   /** Undefined: the limit of the cgroup or the machine. */
   readonly memoryLimitBytes: number | undefined;
   readonly log: LogOptions;
@@ -115,14 +54,12 @@ export interface AgentConfig {
   readonly grpc: GrpcServerOptions;
   /** The etcd version that clients are told. */
   readonly etcdVersion: string;
-  /** Set if, and only if, the host belongs to a cluster created by `agent init`. */
-  readonly adminSocket: string | null;
 }
 
 export interface NameRules {
   /** Accept any printable member name, as etcd does. */
   readonly anyName?: boolean;
-  /** The flags were derived from the files of a secured host (trust/host/run-flags.ts). */
+  /** The flags were derived from the files of a secured host (config/secured-flags.ts). */
   readonly isSecured?: boolean;
 }
 
@@ -368,31 +305,6 @@ function parseClient(
   return { listenClient, advertiseClientUrls };
 }
 
-/** `n1=http://h1:2380,n2=http://h2:2380,n2=http://h2b:2380`: a name may repeat, one URL each (etcd.md 15.2). */
-export function parseInitialCluster(text: string): InitialMember[] {
-  const members = new Map<string, string[]>();
-  const seen = new Map<string, string>();
-  for (const part of text.split(",").map((piece) => piece.trim())) {
-    // What a loop in a template leaves at the end.
-    if (part === "") continue;
-    const at = part.indexOf("=");
-    if (at <= 0)
-      throw new ConfigError("initial-cluster", `"${part}" is not of the form name=http://host:port`);
-    const name = part.slice(0, at);
-    const url = urls("initial-cluster", part.slice(at + 1))[0]!;
-    const other = seen.get(url);
-    if (other !== undefined)
-      throw new ConfigError("initial-cluster", `${url} is given twice (${other}, ${name})`);
-    seen.set(url, name);
-    members.set(name, [...(members.get(name) ?? []), url]);
-  }
-  return [...members].map(([name, peerUrls]) => ({ name, peerUrls: peerUrls.sort() }));
-}
-
-export function isLoopback(host: string): boolean {
-  return host === "localhost" || host.startsWith("127.") || host === "::1" || host === "[::1]";
-}
-
 function unbracket(host: string): string {
   return host.startsWith("[") ? host.slice(1, -1) : host;
 }
@@ -428,4 +340,10 @@ export function receiveLimit({ store }: { readonly store: StoreConfig }): {
 } {
   if (store.type !== "member") return {};
   return { receiveBytesMax: store.server.limits.requestBytesMax + receiveSlackBytes };
+}
+
+/** Supplies the stored peer URLs unless a flag names some. All default addresses follow from them, as at the first start. */
+export function withPeerUrls(flags: RunFlags, stored: readonly string[] | null): RunFlags {
+  if (stored === null || flags["initial-cluster"] || flags["initial-advertise-peer-urls"]) return flags;
+  return { ...flags, "initial-advertise-peer-urls": stored.join(",") };
 }

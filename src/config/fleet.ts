@@ -1,9 +1,9 @@
 /** Where fleet's API is served besides the client port (fleet.md 1.1). */
 
 import { isAbsolute } from "node:path";
+import { ConfigError } from "../base/config-error.ts";
+import { type ListenAddress, listenAddresses, urls } from "../host/urls.ts";
 import { type RunFlags, read } from "./flags.ts";
-import { type ListenAddress, listenAddresses, urls } from "./urls.ts";
-import { ConfigError } from "./values.ts";
 
 export interface FleetPortConfig {
   readonly listen: readonly ListenAddress[];

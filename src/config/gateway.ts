@@ -1,8 +1,8 @@
 /** The flags of the JSON gateway and of browser access (etcd.md 12.7, 12.8). */
 
 import type { AccessOptions } from "../api/gateway/access.ts";
+import { ConfigError } from "../base/config-error.ts";
 import { type RunFlags, read } from "./flags.ts";
-import { ConfigError } from "./values.ts";
 
 export interface GatewayConfig extends AccessOptions {
   /** Whether /v3 is served at all. */

@@ -1,8 +1,8 @@
 /** The flags of the log (etcd.md 15.2). */
 
+import { ConfigError } from "../base/config-error.ts";
 import type { LogOptions } from "../host/logger.ts";
 import { type RunFlags, read } from "./flags.ts";
-import { ConfigError } from "./values.ts";
 
 /** Throws ConfigError. */
 export function parseLog(flags: RunFlags): LogOptions {

@@ -1,19 +1,11 @@
 /** The flags of maintenance and monitoring (etcd.md 15.2, 17.9, 17.11). */
 
 import { serverVersion } from "../api/ops/version.ts";
+import { ConfigError } from "../base/config-error.ts";
+import { type ListenAddress, listenAddresses, urls } from "../host/urls.ts";
+import type { AutoCompactionPolicy, MaintenanceConfig } from "../server/options.ts";
 import { longDurations, type RunFlags, read } from "./flags.ts";
-import { type ListenAddress, listenAddresses, urls } from "./urls.ts";
-import { ConfigError, duration } from "./values.ts";
-
-export interface MaintenanceConfig {
-  /** Null: the store is compacted only when somebody asks. */
-  readonly autoCompaction: AutoCompactionPolicy | null;
-  readonly initialCorruptCheck: boolean;
-  /** How often the leader compares the members' data; 0: never. */
-  readonly corruptCheckMs: number;
-  /** How often the leader looks for a compaction to compare at; 0: never. */
-  readonly compactHashCheckMs: number;
-}
+import { duration } from "./values.ts";
 
 /** Throws ConfigError. */
 export function parseMaintenance(flags: RunFlags): MaintenanceConfig {
@@ -56,8 +48,3 @@ function parseAutoCompaction(flags: RunFlags): AutoCompactionPolicy | null {
   const periodMs = duration(0, longDurations).parse(retention, isNumber ? `${text}h` : text);
   return periodMs === 0 ? null : { mode, periodMs };
 }
-
-/** What `--auto-compaction-mode` and `--auto-compaction-retention` come to. */
-export type AutoCompactionPolicy =
-  | { readonly mode: "periodic"; readonly periodMs: number }
-  | { readonly mode: "revision"; readonly keep: number };

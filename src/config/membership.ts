@@ -1,20 +1,8 @@
 /** The flags of membership (etcd.md 15.2). */
-import { type RunFlags, read } from "./flags.ts";
-import { ConfigError } from "./values.ts";
 
-export interface MembershipConfig {
-  /** `existing`: a first start joins a cluster that has let this member in (etcd.md 17.4). */
-  readonly clusterState: "new" | "existing";
-  /** Whether changes are refused that started and connected members could not carry (etcd.md 7). */
-  readonly strictReconfigCheck: boolean;
-  readonly learnersMax: number;
-  /** So many servers vote, the others stand by (voters.ts); null: the operator decides. The same on all servers. */
-  readonly voters: number | null;
-  /** With `voters`: a voter that has been silent for so long is replaced by a standby. */
-  readonly voterReplaceAfterMs: number;
-  /** This start makes the member the only one of its cluster (force-new-cluster.ts). */
-  readonly forceNewCluster: boolean;
-}
+import { ConfigError } from "../base/config-error.ts";
+import type { MembershipConfig } from "../server/options.ts";
+import { type RunFlags, read } from "./flags.ts";
 
 /** Throws ConfigError. */
 export function parseMembership(flags: RunFlags): MembershipConfig {

@@ -1,6 +1,7 @@
 /** The flags of `agent run` that concern the overlay. They have flannel's names where flannel has them (flannel.md 5). */
 
 import { isIPv4, isIPv6 } from "node:net";
+import { ConfigError } from "../base/config-error.ts";
 import { goRegExp } from "../base/go-regexp.ts";
 import { type AddressText, addressBytes, addressText } from "../network/core/address.ts";
 import type { ExternalChoice } from "../network/core/kernel-port.ts";
@@ -8,7 +9,6 @@ import { allOffloads, type Offload } from "../network/core/udp-tunnel/offloads.t
 import type { NetworkFlags, NetworkPlace } from "../network/shell/options.ts";
 import { parseFirewall } from "./firewall.ts";
 import { type FlagName, type RunFlags, read } from "./flags.ts";
-import { ConfigError } from "./values.ts";
 
 const overlayFlags: readonly FlagName[] = [
   "network",

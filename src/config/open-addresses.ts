@@ -1,7 +1,8 @@
 /** The addresses that other machines can use without a certificate. */
-import { type AgentConfig, isLoopback } from "./config.ts";
+
+import { isLoopback, placeOf } from "../host/urls.ts";
+import type { AgentConfig } from "./config.ts";
 import { verifiesAllClients } from "./tls.ts";
-import { placeOf } from "./urls.ts";
 
 /** The addresses outside loopback on which this agent serves clients without asking for a certificate. */
 export function openAddressesOf({ listenClient, fleet, tls }: AgentConfig): string[] {
@@ -21,9 +22,4 @@ export function openPeerAddressesOf({ store }: AgentConfig): string[] {
     .filter(({ path, host }) => path === undefined && !isLoopback(host))
     .filter(({ tls }) => tls !== "only" || !peerTls?.port?.requireCertificate)
     .map(placeOf);
-}
-
-export function isRemoteUrl(url: string): boolean {
-  const parsed = URL.parse(url);
-  return parsed !== null && /^https?:$/.test(parsed.protocol) && !isLoopback(parsed.hostname);
 }

@@ -1,10 +1,7 @@
 import { clientTlsOptions } from "../host/tls/client-tls.ts";
-import { dialing } from "../host/tls/dialing.ts";
-import type { PeerTls } from "../host/tls/port-tls.ts";
 import { assertPortUsable, TlsPort, type TlsPortModules } from "../host/tls/tls-port.ts";
-import type { PeerSecurity } from "../peer/transport.ts";
+import { isTls, placeOf } from "../host/urls.ts";
 import type { AgentConfig } from "./config.ts";
-import { isTls, placeOf } from "./urls.ts";
 
 /** Throws TlsFileError for a file that is needed and cannot be used. Changes nothing. */
 export function assertTlsUsable({ tls, store }: AgentConfig): void {
@@ -40,9 +37,4 @@ export function openClientTls({ tls }: Pick<AgentConfig, "tls">, modules: TlsPor
       "client certificates are verified against the public CAs; set --trusted-ca-file to use your own CA",
     );
   return tls.client && new TlsPort(tls.client, { ...modules, logger });
-}
-
-/** Throws TlsFileError. */
-export function openPeerTls({ port, dial }: PeerTls, modules: TlsPortModules): PeerSecurity {
-  return { front: port && new TlsPort(port, modules), dialing: dialing(dial, modules) };
 }

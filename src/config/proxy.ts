@@ -1,12 +1,13 @@
 /** The flags of `gateway start` and `grpc-proxy start` (etcd.md 17.13), which are etcd's. */
 
 import { hostname } from "node:os";
+import { ConfigError } from "../base/config-error.ts";
 import type { HostPort } from "../host/gateway/tcp-gateway.ts";
+import { placeOf } from "../host/urls.ts";
 import { type AgentConfig, parseConfig } from "./config.ts";
 import type { FlagName } from "./flags.ts";
 import { verifiesAllClients } from "./tls.ts";
-import { placeOf } from "./urls.ts";
-import { ConfigError, integer } from "./values.ts";
+import { integer } from "./values.ts";
 
 /** The flags of a proxy command by name, as text. cli/proxy declares them. */
 export type ProxyFlags = Readonly<Record<string, string | undefined>>;

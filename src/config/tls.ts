@@ -4,6 +4,7 @@
  */
 
 import { join } from "node:path";
+import { ConfigError } from "../base/config-error.ts";
 import { cipherSuiteNames, opensslCiphers, unavailableCipherSuites } from "../host/tls/cipher-suites.ts";
 import type {
   CertificateFiles,
@@ -14,9 +15,8 @@ import type {
   SelfSigned,
   TlsVersions,
 } from "../host/tls/port-tls.ts";
+import { type ListenAddress, placeOf } from "../host/urls.ts";
 import { type FlagName, type RunFlags, read } from "./flags.ts";
-import { type ListenAddress, placeOf } from "./urls.ts";
-import { ConfigError } from "./values.ts";
 
 export interface TlsConfig {
   /** Of the client port, and of monitoring; null where no URL asks for it. */

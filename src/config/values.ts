@@ -1,14 +1,7 @@
 /** The types a flag can have, and how each is parsed. flags.ts declares the flags. */
-import { durationOf, shortDurationText } from "../base/duration.ts";
-import { AgentError } from "../base/errors.ts";
 
-/** A flag that cannot be used as given. `flag` is its name without dashes. Nothing has been read or written yet. */
-export class ConfigError extends AgentError<{ code: "config.invalid"; flag: string }> {
-  override readonly name = "ConfigError";
-  constructor(flag: string, problem: string) {
-    super(`--${flag}: ${problem}`, { code: "config.invalid", flag });
-  }
-}
+import { ConfigError } from "../base/config-error.ts";
+import { durationOf, shortDurationText } from "../base/duration.ts";
 
 /** Both ends are included. Durations are in milliseconds. */
 export type Range = readonly [min: number, max: number];

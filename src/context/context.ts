@@ -5,7 +5,6 @@ import type { AlarmName } from "../api/ops/health.ts";
 import type { MetricRegistry } from "../api/ops/metric-registry.ts";
 import type { Clock, Logger } from "../base/ports.ts";
 import type { Scope } from "../base/scope.ts";
-import type { AgentConfig } from "../config/config.ts";
 import type { PassHolder } from "../host/agent-client.ts";
 import type { Dialing } from "../host/tls/dialing.ts";
 import type { NetworkSource } from "../network/api/network.ts";
@@ -17,9 +16,10 @@ import type { Security } from "../trust/security.ts";
 import type { StoreGuard } from "../trust/shell/store-guard.ts";
 import type { HostProblem } from "../units/core/host-checks.ts";
 import type { LeaderLocator } from "../units/shell/ports.ts";
+import type { AgentSettings } from "./settings.ts";
 
 export interface AgentContext {
-  readonly config: AgentConfig;
+  readonly config: AgentSettings;
   readonly machineId: string;
   readonly kv: KvClient;
   /** Null on a worker. */

@@ -2,11 +2,11 @@
 import type { ConnectionOptions } from "node:tls";
 import { AgentError } from "../base/errors.ts";
 import { agentVersion } from "../base/version.ts";
-import { type AgentConfig, isLoopback } from "../config/config.ts";
+import type { AgentConfig } from "../config/config.ts";
 import { openAddressesOf, openPeerAddressesOf } from "../config/open-addresses.ts";
-import { placeOf } from "../config/urls.ts";
 import { readOrEmpty } from "../host/read-file.ts";
 import { clientTlsOptions } from "../host/tls/client-tls.ts";
+import { isLoopback, placeOf } from "../host/urls.ts";
 import type { PeerCheck } from "../network/api/network.ts";
 import { peersPerCheckMax } from "../network/api/network-request.ts";
 import { isPublicAddress } from "../network/core/address-scope.ts";

@@ -2,7 +2,8 @@
 import { hostPrograms } from "../apps/runtime/programs.ts";
 import { lacksRsyslogRule, rsyslogPath, rsyslogRule } from "../apps/runtime/rsyslog.ts";
 import { AgentError, errnoOf, isUsageError, messageOf } from "../base/errors.ts";
-import { certificateFiles, readValidity } from "../config/certificate-files.ts";
+import { certificateFiles } from "../config/certificate-files.ts";
+import { readValidity } from "../host/tls/validity.ts";
 import { clusterFacts } from "./cluster-facts.ts";
 import { type CheckResult, diagnose, uncheckedCluster, withoutConfiguration } from "./core/checks.ts";
 import { diskFacts, writeFacts } from "./disk-facts.ts";

@@ -2,14 +2,14 @@
 import { existsSync, readFileSync, readlinkSync } from "node:fs";
 import { basename, join } from "node:path";
 import { isUsageError, messageOf } from "../base/errors.ts";
-import { type AgentConfig, parseConfig } from "../config/config.ts";
+import { type AgentConfig, parseConfig, withPeerUrls } from "../config/config.ts";
 import { type RunFlags, read } from "../config/flags.ts";
+import { securedFlags } from "../config/secured-flags.ts";
 import { primaryAddress } from "../host/primary-address.ts";
 import { readOrEmpty } from "../host/read-file.ts";
-import { storedPeerUrls, withPeerUrls } from "../server/membership/later-start.ts";
+import { storedPeerUrls } from "../server/membership/later-start.ts";
 import { parseEnvironmentFile } from "../supervisor/core/directives/environment-file.ts";
 import { HostFiles } from "../trust/host/host-files.ts";
-import { securedFlags } from "../trust/host/run-flags.ts";
 import { failure, usageError } from "./errors.ts";
 import type { DoctorOptions, DoctorPorts, Invocation } from "./ports.ts";
 import { commandLineOf, processIds } from "./proc.ts";

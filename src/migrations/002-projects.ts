@@ -14,7 +14,8 @@ import {
   storedProject,
 } from "../apps/services/core/project-record.ts";
 import { recordKeys, type ServiceState } from "../apps/services/core/records.ts";
-import { defaultProject, projectOf } from "../apps/spec/names.ts";
+import { projectOf } from "../apps/spec/names.ts";
+import { defaultProject } from "../trust/core/project-patterns.ts";
 import type { Rewrite, StoredCluster } from "./migration.ts";
 
 export function migrateProjects({ catalog }: StoredCluster): Rewrite[] {

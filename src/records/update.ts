@@ -1,6 +1,5 @@
 /** Updates records: read, decide, and write unless something else wrote first. */
 
-import { ServiceError } from "../apps/spec/errors.ts";
 import { utf8 } from "../base/bytes.ts";
 import type { AgentError } from "../base/errors.ts";
 import type { Clock } from "../base/ports.ts";
@@ -8,6 +7,7 @@ import { sleep } from "../base/sleep.ts";
 import type { KvClient } from "../store/kv.ts";
 import type { KeyValue } from "../store/wire/messages.ts";
 import { decodeRecord, type RecordKey, RecordWrite, type Versioned } from "./core/record.ts";
+import { ServiceError } from "./core/service-error.ts";
 
 /** `local` reads this server's copy, which needs no quorum and may be stale. */
 export type Consistency = "linearizable" | "local";

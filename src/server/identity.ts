@@ -5,9 +5,9 @@ import { createHash, randomBytes } from "node:crypto";
 import { mkdirSync, renameSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { ClusterId, MemberId } from "../base/ids.ts";
-import type { InitialMember } from "../config/config.ts";
 import { readOrEmpty } from "../host/read-file.ts";
 import { syncPathBlocking } from "../host/sync-directory.ts";
+import type { InitialMember } from "./initial-cluster.ts";
 
 /** SHA-1 over the sorted peer URLs joined with nothing, then the token; the first 8 bytes, big-endian. */
 export function memberIdOf(peerUrls: readonly string[], token: string): MemberId {

@@ -3,7 +3,7 @@
  * server/compose-server.ts.
  */
 
-import { openPeerTls } from "../config/open-tls.ts";
+import { openPeerTls } from "../peer/open-tls.ts";
 import { PeerTransport } from "../peer/transport.ts";
 import { openDataDirectory } from "../storage/data-dir/data-directory.ts";
 import { forcedFile } from "../storage/data-dir/forced-file.ts";

@@ -6,6 +6,7 @@ import { assert } from "../base/assert.ts";
 import { silent } from "../base/ports.ts";
 import { Scope } from "../base/scope.ts";
 import { parseConfig } from "../config/config.ts";
+import { securedFlags } from "../config/secured-flags.ts";
 import { SystemRandom, systemClock } from "../host/clock.ts";
 import { syncDirectory } from "../host/sync-directory.ts";
 import { restoreSnapshot } from "../server/restore/restore.ts";
@@ -14,7 +15,6 @@ import { memberDirectory } from "../storage/data-dir/data-directory.ts";
 import { peerUrlOf } from "../trust/core/records.ts";
 import { randomHex } from "../trust/host/ca.ts";
 import type { HostFiles } from "../trust/host/host-files.ts";
-import { securedFlags } from "../trust/host/run-flags.ts";
 import { type Founded, type Founding, foundCluster } from "../trust/shell/found-cluster.ts";
 import { restoreDirectory } from "./data-directory.ts";
 

@@ -3,11 +3,11 @@
  * text, since JSON numbers lose their low bits. agent/ fills it in through `StatusSource`.
  */
 
-import type { HostDrain } from "../apps/spec/drain.ts";
 import type { Problem } from "../base/problem.ts";
 import type { MemoryStatus } from "../host/memory-guard.ts";
 import type { QuorumStatus } from "../server/core/quorum.ts";
 import type { HostView } from "../trust/core/messages.ts";
+import type { HostDrain } from "./core/drain.ts";
 export interface AgentStatus {
   readonly self: {
     readonly name: string;

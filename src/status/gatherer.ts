@@ -5,7 +5,7 @@ import { hex, type MemberId } from "../base/ids.ts";
 import { type Problem, problemOfText, problemText } from "../base/problem.ts";
 import { agentVersion } from "../base/version.ts";
 import { storeProblem } from "../client/store-problem.ts";
-import type { AgentConfig } from "../config/config.ts";
+import type { AgentSettings } from "../context/settings.ts";
 import { type KvClient, KvError } from "../store/kv.ts";
 import { statusOfKvError } from "../store/wire/status.ts";
 import type { HostView } from "../trust/core/messages.ts";
@@ -20,7 +20,7 @@ interface StatusOptions {
   readonly name: string;
   readonly role: "server" | "worker";
   readonly openAddresses?: readonly string[];
-  readonly config?: Pick<AgentConfig, "units" | "areUnitsRequested" | "network">;
+  readonly config?: Pick<AgentSettings, "units" | "areUnitsRequested" | "network">;
 }
 
 type Probe = (clientUrls: readonly string[]) => Promise<boolean | null>;

@@ -14,9 +14,9 @@ import {
   text,
   where,
 } from "../api/openapi/schema.ts";
-import type { HostDrain } from "../apps/spec/drain.ts";
 import { serverStates } from "../server/core/quorum.ts";
 import { hostFields } from "../trust/api/schemas.ts";
+import type { HostDrain } from "./core/drain.ts";
 import type { AgentStatus } from "./document.ts";
 
 const role = choice("server", "worker");

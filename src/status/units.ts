@@ -1,12 +1,12 @@
 /** The machines and units in the status. */
 
-import { rebootRequiredFeature } from "../apps/spec/replica-unit.ts";
 import { UnitsError } from "../units/core/errors.ts";
 import { reservationOf } from "../units/core/replica.ts";
 import { drainingKey } from "../units/core/report.ts";
 import type { MachineView, UnitStateView, UnitView } from "../units/core/service.ts";
 import { historyOf } from "../units/core/state.ts";
 import type { UnitsModule } from "../units/shell/units.ts";
+import { rebootRequiredFeature } from "./core/drain.ts";
 import type { AgentStatus, MachineStatus, UnitStatus } from "./document.ts";
 
 /** The units' share of the status screen; `problem` says why nothing is known of machines. */

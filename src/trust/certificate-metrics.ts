@@ -1,7 +1,7 @@
 /** The expiry times of an agent's certificates. The files are read at each scrape, because they are replaced while it runs. */
 import type { MetricRegistry } from "../api/ops/metric-registry.ts";
 import type { Sample } from "../api/ops/metric-text.ts";
-import { type CertificateFile, readValidity, type Validity } from "../config/certificate-files.ts";
+import { type CertificateFile, readValidity, type Validity } from "../host/tls/validity.ts";
 
 export function certificateMetrics(registry: MetricRegistry, files: readonly CertificateFile[]): void {
   let samples: Sample[] = [];

@@ -2,7 +2,7 @@
 import { test } from "tap";
 import { standbyFindings } from "../../src/apps/alerts/core/standby.ts";
 import { lossOutcomeText } from "../../src/apps/projects/core/status.ts";
-import { ServiceError } from "../../src/apps/spec/errors.ts";
+import { ServiceError } from "../../src/records/core/service-error.ts";
 import { repetitions } from "../support/repetitions.ts";
 import { imagesWithVolumes } from "./edits/image-volumes.ts";
 import { Project } from "./standby/project.ts";

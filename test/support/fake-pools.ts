@@ -2,10 +2,10 @@
 
 import { recordsOf, standbyIn } from "../../src/apps/replicas/core/volume-gate.ts";
 import { namesUnder } from "../../src/apps/services/core/records.ts";
-import { ServiceError } from "../../src/apps/spec/errors.ts";
 import { projectOf } from "../../src/apps/spec/names.ts";
 import { isSameName, volumeId, volumeKeyPrefix } from "../../src/apps/spec/volumes.ts";
 import { covers, newestOf } from "../../src/apps/volumes/standby/core/pool.ts";
+import { ServiceError } from "../../src/records/core/service-error.ts";
 import type { FakeDisks } from "./fake-volume-hosts.ts";
 
 interface Pool {

@@ -2,8 +2,8 @@
 import { Readable } from "node:stream";
 import { nextSettleStep } from "../../src/apps/replicas/core/volume-layout.ts";
 import { Catalog } from "../../src/apps/services/core/catalog.ts";
-import { ServiceError } from "../../src/apps/spec/errors.ts";
 import { isHostPath, mountVerdict, volumeId, waysOut } from "../../src/apps/spec/volumes.ts";
+import { ServiceError } from "../../src/records/core/service-error.ts";
 
 /** The content of a directory. */
 export interface Files {

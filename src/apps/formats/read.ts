@@ -3,9 +3,10 @@
 import { hash } from "node:crypto";
 import { hostname } from "node:os";
 import { basename, dirname, extname, relative, resolve, sep } from "node:path";
+import { ServiceError, type SpecLocation } from "../../records/core/service-error.ts";
+import { defaultProject, isProjectName } from "../../trust/core/project-patterns.ts";
 import { type Application, inputFilesMax, withDependencies } from "../spec/application.ts";
-import { ServiceError, type SpecLocation } from "../spec/errors.ts";
-import { defaultProject, isProjectName, localName } from "../spec/names.ts";
+import { localName } from "../spec/names.ts";
 import type { ServiceSpec } from "../spec/spec.ts";
 import { withStandby } from "../spec/standby.ts";
 import { checkedSpecs } from "../spec/validate.ts";

@@ -1,7 +1,7 @@
 /** `Route=HOST[/PATH]:PORT [OPTION...]`. docs/reference/service-files.md lists the options. */
 import { isIP } from "node:net";
 import { domainToASCII } from "node:url";
-import { unlessInvalid } from "../spec/errors.ts";
+import { unlessInvalid } from "../../records/core/service-error.ts";
 import type { Field } from "../spec/field.ts";
 import { identityHeader, ipNetwork, type Route, routeHost } from "../spec/route.ts";
 import type { SpecWriter } from "./draft.ts";

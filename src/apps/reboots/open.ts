@@ -6,12 +6,12 @@ import type { StatusSource } from "../../status/document.ts";
 import { serversOf } from "../../trust/security.ts";
 import { incarnationOf } from "../../units/shell/incarnation.ts";
 import { type Operation, operationKeyPrefix, operationsIn } from "../operations/core/records.ts";
-import type { AppsContext } from "../runtime/open.ts";
 import { rebootRoutes } from "./api/routes.ts";
+import type { RebootContext } from "./context.ts";
 import { type Turn, turnIn, windowKey } from "./core/reboot.ts";
 import { withMaintenance } from "./shell/host-status.ts";
 
-export function openReboots(context: AppsContext): { withMaintenance(status: StatusSource): StatusSource } {
+export function openReboots(context: RebootContext): { withMaintenance(status: StatusSource): StatusSource } {
   const { services, units, server, security, clock } = context;
   const leader = services.addTask({
     name: "reboots",
@@ -34,7 +34,7 @@ export function openReboots(context: AppsContext): { withMaintenance(status: Sta
   };
 }
 
-function awaitTurn(context: AppsContext): void {
+function awaitTurn(context: RebootContext): void {
   const { units, config, machineId, fatal } = context;
   const host = { machineId, incarnation: () => incarnationOf(config.dataDir).incarnation };
   const turn = (): Turn | null =>

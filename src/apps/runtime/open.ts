@@ -8,8 +8,8 @@ import { highestFormat } from "../../base/format.ts";
 import { hex } from "../../base/ids.ts";
 import { lazy } from "../../base/lazy.ts";
 import { agentVersion } from "../../base/version.ts";
-import type { AgentConfig } from "../../config/config.ts";
 import type { AgentContext } from "../../context/context.ts";
+import type { AgentSettings } from "../../context/settings.ts";
 import { KeptConnections } from "../../host/kept-connections.ts";
 import { addressForOthers } from "../../host/primary-address.ts";
 import type { OverlayAttacher } from "../../network/shell/cni/attacher.ts";
@@ -78,7 +78,7 @@ export interface Runtime extends UnitsStatusSource {
   /** Hands over the units if this host is to leave, or shuts down. Call it before the agent is closed. */
   beforeStop(): Promise<void>;
   /** Applies the settings that can change while units run: metadata and this machine's address. */
-  reconfigure(config: AgentConfig): void;
+  reconfigure(config: AgentSettings): void;
   /** See UnitDriver. Undefined under systemd. */
   shimsOf(unit: string): readonly number[] | undefined;
 }
@@ -269,7 +269,7 @@ async function openHostIdentities(
 }
 
 /** The address that other machines show for this one (fleet.md 1.3, primaryIP). */
-function addressOf(config: AgentConfig): string {
+function addressOf(config: AgentSettings): string {
   const advertised = new URL(config.advertiseClientUrls[0]!).hostname;
   return config.network.publicIps.ipv4 ?? addressForOthers(advertised);
 }

@@ -19,12 +19,12 @@ import {
 import { type RouteGroup, routesWith } from "../../api/route.ts";
 import { utf8 } from "../../base/bytes.ts";
 import { AgentError, unlessAgentError } from "../../base/errors.ts";
+import { conflict, ServiceError } from "../../records/core/service-error.ts";
 import type { KvClient } from "../../store/kv.ts";
 import type { StoredRecord } from "../../units/core/registry.ts";
 import { serviceErrors, withoutBody } from "../services/api/errors.ts";
 import { changes, version } from "../services/api/schemas.ts";
 import { storeKey } from "../services/core/records.ts";
-import { conflict, ServiceError } from "../spec/errors.ts";
 import { assertDeletesData, hasProject, projectOfSecret } from "../spec/grant.ts";
 import { ingressAddressKey, ingressFlagOfSecret, ingressSettingsKey } from "../spec/ingress.ts";
 import { parseUsers } from "../spec/users.ts";

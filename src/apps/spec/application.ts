@@ -1,7 +1,9 @@
 /** What a deploy says about its files as a whole. The leader uses it to choose the project, and to tell applications apart. */
+
+import { isProjectName } from "../../trust/core/project-patterns.ts";
 import { absolutePath } from "./container.ts";
 import { choice, flag, integer, type JsonSchema, list, object, text, type ValueOf } from "./field.ts";
-import { composeNameOf, isProjectName, secretName } from "./names.ts";
+import { composeNameOf, secretName } from "./names.ts";
 import { noteIdsMax } from "./notes.ts";
 import { route, routeLimits } from "./route.ts";
 import { networkName, type ServiceSpec, serviceName, standbySetting } from "./spec.ts";

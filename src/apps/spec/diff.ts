@@ -1,6 +1,6 @@
 /** Compares specs: whether two are the same, and their difference as lines for people. */
 import { shortDurationText } from "../../base/duration.ts";
-import { unlessInvalid } from "./errors.ts";
+import { unlessInvalid } from "../../records/core/service-error.ts";
 import { isBlock, withoutLabelPasswords } from "./proxy-labels.ts";
 import { defaultDrainForMs, defaultSpec, readSpec, type ServiceSpec, standbyBytes } from "./spec.ts";
 import { isLeased, type StandbySetting } from "./standby.ts";

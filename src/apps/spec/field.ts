@@ -3,7 +3,7 @@
  * its default, its JSON Schema and the names of its settings.
  */
 import { shortDurationText } from "../../base/duration.ts";
-import { invalid } from "./errors.ts";
+import { invalid } from "../../records/core/service-error.ts";
 
 /** A value of untrusted JSON and its place in a spec, so that every error can name it. */
 export class Input {

@@ -1,14 +1,10 @@
 /** Which projects, and which names of services, secrets, volumes and images, belong to a deployer. Without a grant, all do. */
 import type { Budget, Grant } from "../../api/core/access.ts";
 import { binarySizeText } from "../../base/size-text.ts";
-import { ServiceError, type SpecLocation } from "./errors.ts";
+import { ServiceError, type SpecLocation } from "../../records/core/service-error.ts";
+import { defaultProject, isProjectName } from "../../trust/core/project-patterns.ts";
 import { parseImage, pushedName, pushedRepository } from "./image.ts";
-import { defaultProject, isDrillProject, isProjectName, projectOf, resolveName } from "./names.ts";
-
-/** A project's name, or the start of one followed by `*`. */
-export function isProjectPattern(pattern: string): boolean {
-  return pattern !== defaultProject && isProjectName(pattern.replace(/(?<=.)\*$/, "0"));
-}
+import { isDrillProject, projectOf, resolveName } from "./names.ts";
 
 export function hasProject(grant: Grant | undefined, project: string): boolean {
   if (!grant) return true;
@@ -17,12 +13,6 @@ export function hasProject(grant: Grant | undefined, project: string): boolean {
   const matches = (pattern: string): boolean =>
     pattern.endsWith("*") ? project.startsWith(pattern.slice(0, -1)) : project === pattern;
   return project !== defaultProject && isProjectName(project) && grant.projects.some(matches);
-}
-
-/** A host name in which a label may end in `*`. */
-export function isDomainPattern(pattern: string): boolean {
-  const isLabel = (label: string): boolean => /^(?:[a-z0-9][a-z0-9-]{0,62})?\*?$/.test(label) && label !== "";
-  return pattern.length <= 253 && pattern.split(".").every(isLabel);
 }
 
 /** The `*` of a wildcard route is matched only by a label that is `*` alone. */

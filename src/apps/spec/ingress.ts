@@ -1,8 +1,8 @@
 /** The cluster's settings for the ingress and its certificates. See docs/internals/format-ingress.md. */
 
 import { isObject, jsonOrNull } from "../../base/json.ts";
+import { unlessInvalid } from "../../records/core/service-error.ts";
 import type { StoredRecord } from "../../units/core/registry.ts";
-import { unlessInvalid } from "./errors.ts";
 import { flag, Input, type JsonSchema, list, object, text, type ValueOf } from "./field.ts";
 import { secretName } from "./names.ts";
 import { ipNetwork, routeLimits } from "./route.ts";

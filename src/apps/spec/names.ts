@@ -1,10 +1,7 @@
 /** Names in projects. The service `db` of the project `shop` is `db.shop`. In the default project it is just `db`. */
-import { ServiceError } from "./errors.ts";
+import { ServiceError } from "../../records/core/service-error.ts";
+import { defaultProject } from "../../trust/core/project-patterns.ts";
 import { text } from "./field.ts";
-
-export const defaultProject = "default";
-
-export const labelPattern = "[a-z0-9](?:[a-z0-9_-]{0,61}[a-z0-9])?";
 
 /** As long as the names that `agent secret create` accepts. */
 export const secretName = text(
@@ -12,13 +9,6 @@ export const secretName = text(
   'at most 128 letters, digits, ".", "-" and "_", not starting with "." or "-"',
   "db-password",
 );
-
-/** `db.service` would name a unit, and `db.machines` a host. */
-const reserved = /^(machines|service|container|socket|timer|path|mount|automount|target)$/;
-
-export function isProjectName(name: string): boolean {
-  return new RegExp(`^${labelPattern}$`).test(name) && !reserved.test(name);
-}
 
 /** What Compose makes of a directory's name, or of `name:`. The result need not be valid here. */
 export function composeNameOf(text: string): string {

@@ -1,5 +1,5 @@
 /** How a problem ends. */
-import { defaultProject } from "./names.ts";
+import { defaultProject } from "../../trust/core/project-patterns.ts";
 
 export interface Remedy {
   readonly advice: string;

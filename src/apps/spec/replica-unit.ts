@@ -136,7 +136,3 @@ export function withSlotExpanded(settings: ReplicaSettings, slot = 1): ReplicaSe
     },
   };
 }
-
-/** Offered by hosts that follow an order to reboot, and by those whose packages ask for one. */
-export const rebootFeature = "reboot";
-export const rebootRequiredFeature = "reboot-required";

@@ -1,8 +1,9 @@
 /** An HTTP route: the requests that the ingress sends to a service, and how. Its texts end up in HAProxy's configuration. */
 import { addressBytes, prefixParts } from "../../network/core/address.ts";
-import { unlessInvalid } from "./errors.ts";
+import { unlessInvalid } from "../../records/core/service-error.ts";
+import { isProjectName, labelPattern } from "../../trust/core/project-patterns.ts";
 import { choice, duration, type Field, flag, integer, list, object, text, type ValueOf } from "./field.ts";
-import { fullName, isProjectName, labelPattern, localName, projectOf, secretName } from "./names.ts";
+import { fullName, localName, projectOf, secretName } from "./names.ts";
 
 export const routeLimits = { perService: 500, perCluster: 10_000, networks: 256, headers: 32 } as const;
 

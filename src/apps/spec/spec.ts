@@ -3,6 +3,7 @@
  * order of this file. A new field must be `optional()`: stored specs lack it. A deploy may use it only from a new format on (base/format.ts).
  */
 
+import { labelPattern } from "../../trust/core/project-patterns.ts";
 import {
   absolutePath,
   container,
@@ -27,7 +28,7 @@ import {
   type ValueOf,
   variants,
 } from "./field.ts";
-import { labelPattern, secretName } from "./names.ts";
+import { secretName } from "./names.ts";
 import { route, routeLimits } from "./route.ts";
 
 export const serviceLimits = {

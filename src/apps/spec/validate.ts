@@ -1,12 +1,12 @@
 /** Validates the services of a deploy: each field (spec.ts), then each service, then the deploy as a whole. */
 
 import { addressBytes } from "../../network/core/address.ts";
+import { invalid, ServiceError } from "../../records/core/service-error.ts";
 import { parseCalendar } from "../../supervisor/core/directives/calendar.ts";
+import { defaultProject, isProjectName } from "../../trust/core/project-patterns.ts";
 import { fleetOptions, requirementsOf, requirementsProblem } from "../../units/core/requirements.ts";
 import type { UnitOption } from "../../units/core/unit-file.ts";
-import { invalid, ServiceError } from "./errors.ts";
 import { sharingProblem } from "./mounts.ts";
-import { defaultProject, isProjectName } from "./names.ts";
 import { ingressPorts, routeId, routeProblem } from "./route.ts";
 import { isNamedVolume, readSpec, type ServiceSpec, serviceLimits } from "./spec.ts";
 import { standbyProblem } from "./standby.ts";

@@ -1,8 +1,8 @@
 /** Connects StoreAccess= to the replicas, the leader and the cluster's security. */
 import { serveRoutes } from "../../api/serve-routes.ts";
+import { unavailable } from "../../records/core/service-error.ts";
 import { TrustError } from "../../trust/core/errors.ts";
 import type { AppsContext } from "../runtime/open.ts";
-import { unavailable } from "../spec/errors.ts";
 import { CredentialFiles } from "./host/credential-files.ts";
 import { storeAccessRoutes } from "./routes.ts";
 import type { StoreAccessLeader, StoreCredentials } from "./shell/leader.ts";

@@ -4,7 +4,7 @@ import { alertLimits } from "../../apps/alerts/core/state.ts";
 import type { AlertFormat } from "../../apps/alerts/core/views.ts";
 import { parseWebhookUrl } from "../../apps/alerts/core/webhooks.ts";
 import { externalEtcdProblem } from "../../apps/spec/external-etcd.ts";
-import { labelPattern } from "../../apps/spec/names.ts";
+import { labelPattern } from "../../trust/core/project-patterns.ts";
 import type { Handler } from "../command.ts";
 import { connect, hasExternalEtcd } from "../connect.ts";
 import { failure, usageError } from "../errors.ts";

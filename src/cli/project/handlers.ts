@@ -11,9 +11,9 @@ import {
 } from "../../apps/projects/core/status.ts";
 import type { RemovalResult } from "../../apps/services/core/project-operations.ts";
 import { assertDeletesData } from "../../apps/spec/grant.ts";
-import { defaultProject } from "../../apps/spec/names.ts";
 import type { VolumeView } from "../../apps/volumes/core/views.ts";
 import { escaping } from "../../base/printable.ts";
+import { defaultProject } from "../../trust/core/project-patterns.ts";
 import { ownGrant } from "../access/own-grant.ts";
 import type { ApiClient } from "../client.ts";
 import type { Handler } from "../command.ts";

@@ -2,17 +2,17 @@
 
 import { isSea } from "node:sea";
 import { type Remark, runAgent } from "../../agent/run-agent.ts";
+import { ConfigError } from "../../base/config-error.ts";
 import { originalEnvironment } from "../../base/runtime-variables.ts";
-import { type AgentConfig, parseConfig } from "../../config/config.ts";
+import { type AgentConfig, parseConfig, withPeerUrls } from "../../config/config.ts";
 import { flagsOf, lineError, readConfigFile, type Setting } from "../../config/config-file.ts";
 import type { RunFlags } from "../../config/flags.ts";
 import { read } from "../../config/flags.ts";
-import { ConfigError } from "../../config/values.ts";
+import { securedFlags } from "../../config/secured-flags.ts";
 import { systemClock } from "../../host/clock.ts";
 import { startThreadPool } from "../../host/thread-pool.ts";
-import { storedPeerUrls, withPeerUrls } from "../../server/membership/later-start.ts";
+import { storedPeerUrls } from "../../server/membership/later-start.ts";
 import { HostFiles } from "../../trust/host/host-files.ts";
-import { securedFlags } from "../../trust/host/run-flags.ts";
 import type { Arguments, Handler } from "../command.ts";
 import { truthOf } from "../compat/etcdctl/flags.ts";
 import { runOptions } from "./options.ts";

@@ -2,11 +2,12 @@
  * The JSON records that subsystems keep in the store. A record without a `format` field has format 1. One with a later format is not
  * interpreted, overwritten or deleted, because only the release that wrote it knows what would be lost.
  */
-import { ServiceError } from "../../apps/spec/errors.ts";
+
 import { jsonOrNull } from "../../base/json.ts";
 import type { Compare, Init, RequestOp } from "../../store/kv.ts";
 import { recordsPrefix, type StoredRecord } from "../../units/core/registry.ts";
 import { put, remove, unchanged } from "../../units/core/registry-writes.ts";
+import { ServiceError } from "./service-error.ts";
 
 /** A key, with the type of the record under it. */
 export type RecordKey<Value> = string & { readonly valueType?: Value };

@@ -4,9 +4,9 @@
  */
 import { createPrivateKey, createPublicKey, createSecretKey, type KeyObject } from "node:crypto";
 import { readFile } from "node:fs/promises";
+import { ConfigError } from "../../base/config-error.ts";
 import { messageOf } from "../../base/errors.ts";
-import type { JwtOptions, SignMethod } from "../../config/auth.ts";
-import { ConfigError } from "../../config/values.ts";
+import type { JwtOptions, SignMethod } from "./options.ts";
 
 export interface JwtKeys {
   /** Null: this member cannot give tokens. */

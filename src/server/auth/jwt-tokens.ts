@@ -7,10 +7,10 @@
  */
 import { errors, jwtVerify, SignJWT } from "jose";
 import type { Clock } from "../../base/ports.ts";
-import type { SignMethod } from "../../config/auth.ts";
 import { KvError } from "../../store/errors.ts";
 import type { Caller } from "../../store/kv.ts";
 import type { JwtKeys } from "./jwt-keys.ts";
+import type { SignMethod } from "./options.ts";
 import type { Identity, Tokens } from "./tokens.ts";
 
 export interface JwtTokensOptions {

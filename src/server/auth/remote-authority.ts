@@ -5,13 +5,13 @@
 import { createHash } from "node:crypto";
 import type { HttpGuard, HttpNeed, HttpVerdict } from "../../api/http-guard.ts";
 import { anonymous } from "../../api/v3/gate.ts";
+import { registryPrefix } from "../../base/agent-keys.ts";
 import { utf8 } from "../../base/bytes.ts";
 import type { Clock } from "../../base/ports.ts";
 import { storeProblem } from "../../client/store-problem.ts";
 import { certificateRequired, type UncertifiedRelay } from "../../client/uncertified-relay.ts";
 import type { AdminClient } from "../../store/admin.ts";
 import { type Caller, type KvClient, KvError } from "../../store/kv.ts";
-import { registryPrefix } from "../../units/core/registry.ts";
 import { basicOf } from "./basic.ts";
 import { isForAgents, refusalOf } from "./http-authority.ts";
 import { StorePassCheck } from "./store-pass.ts";

@@ -4,13 +4,13 @@
  * rights but those that its units need. Servers have another pass, for which nothing is written (agent-pass.ts).
  */
 import { createHash, randomBytes } from "node:crypto";
+import { agentTokenKey, registryPrefix } from "../../base/agent-keys.ts";
 import { backoffMs } from "../../base/backoff.ts";
 import { utf8 } from "../../base/bytes.ts";
 import { Instant } from "../../base/ids.ts";
 import type { Clock, Logger } from "../../base/ports.ts";
 import { lacksRights, storeFailure, storeProblem } from "../../client/store-problem.ts";
 import type { KvClient } from "../../store/kv.ts";
-import { registryKeys, registryPrefix } from "../../units/core/registry.ts";
 
 const scheme = "Machine ";
 /** A pass that is refused soon after it was written is refused for another reason. */
@@ -73,7 +73,7 @@ export class StorePass {
     if (now < this.#againAt) return false;
     this.#triedAt = now;
     this.#againAt = Instant(now + againMs);
-    const key = registryKeys.pass(this.#machineId);
+    const key = agentTokenKey(this.#machineId);
     try {
       const { ID: lease } = await kv.leaseGrant({ TTL: passSeconds });
       await kv.put({ key: utf8.encode(key), value: utf8.encode(digestOf(this.#secret)), lease });
@@ -115,7 +115,7 @@ export class StorePassCheck {
     const name = `${machineId} ${digest}`;
     if (clock.now() < (this.#known.get(name) ?? Number.NEGATIVE_INFINITY)) return true;
     this.#known.delete(name);
-    const { kvs } = await kv.range({ key: utf8.encode(registryKeys.pass(machineId)) });
+    const { kvs } = await kv.range({ key: utf8.encode(agentTokenKey(machineId)) });
     if (kvs[0] === undefined || utf8.decode(kvs[0].value) !== digest) return false;
     if (this.#known.size >= knownMax) this.#known.delete(this.#known.keys().next().value!);
     this.#known.set(name, Instant(clock.now() + knownMs));

@@ -4,7 +4,7 @@
  */
 import { lookup, Resolver } from "node:dns/promises";
 import { errnoOf } from "../../base/errors.ts";
-import type { InitialMember } from "../../config/config.ts";
+import type { InitialMember } from "../initial-cluster.ts";
 import { BootstrapError } from "./errors.ts";
 
 export interface NameService {

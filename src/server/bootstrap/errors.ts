@@ -1,6 +1,6 @@
 /** Why a new member did not find its cluster. Nothing was written on this host, except by one that registered and came too late. */
 import { AgentError } from "../../base/errors.ts";
-import type { InitialMember } from "../../config/config.ts";
+import type { InitialMember } from "../initial-cluster.ts";
 
 export type BootstrapErrorDetail =
   /** Nobody has said how large the cluster is to be: the token is wrong, or was never made. */

@@ -1,15 +1,16 @@
 /** Who is in the new cluster of this member, and which token makes its ids, by whichever way the flags name. */
 import { setTimeout as pause } from "node:timers/promises";
+import { ConfigError } from "../../base/config-error.ts";
 import { hex } from "../../base/ids.ts";
 import type { Clock, Logger } from "../../base/ports.ts";
 import { RemoteKv } from "../../client/remote-kv.ts";
-import { type InitialMember, parseInitialCluster, type ServerConfig } from "../../config/config.ts";
-import { isTls } from "../../config/urls.ts";
-import { ConfigError } from "../../config/values.ts";
 import { dialing } from "../../host/tls/dialing.ts";
+import { isTls } from "../../host/urls.ts";
 import { registeredFile } from "../../storage/data-dir/registered-file.ts";
 import type { Caller } from "../../store/kv.ts";
 import { memberIdOf } from "../identity.ts";
+import { type InitialMember, parseInitialCluster } from "../initial-cluster.ts";
+import type { ServerConfig } from "../options.ts";
 import { ClusterRegistry } from "./cluster-registry.ts";
 import { findByDns, namesOf } from "./dns.ts";
 import { BootstrapError } from "./errors.ts";

@@ -1,10 +1,10 @@
 import type { Index } from "../../base/ids.ts";
 import type { Clock } from "../../base/ports.ts";
-import { uncommittedBytesMax } from "../../config/limits.ts";
 import type { Raft } from "../../raft/raft.ts";
 import { createRaft } from "../../raft/raft.ts";
 import { KvError } from "../../store/errors.ts";
 import { DiskMonitor } from "../disk/disk-monitor.ts";
+import { uncommittedBytesMax } from "../options.ts";
 import { AppendStatistics } from "../replication/append-statistics.ts";
 import { LogCompaction, snapshotMetaAt } from "../replication/log-compaction.ts";
 import { PendingProposals } from "../replication/pending.ts";

@@ -1,6 +1,5 @@
 import { ExtensionPoint } from "../../base/extension-point.ts";
 import { repeat } from "../../base/repeat.ts";
-import { receiveSlackBytes } from "../../config/limits.ts";
 import type { Configuration } from "../../raft/entry.ts";
 import type { StoreWrite } from "../../store/storage.ts";
 import { Store } from "../../store/store.ts";
@@ -16,6 +15,7 @@ import { StorageSlot } from "../disk/storage-slot.ts";
 import { WatchPump } from "../kv/watch-pump.ts";
 import { memberAsker } from "../membership/ask-member.ts";
 import { forceNewCluster } from "../membership/force-new-cluster.ts";
+import { receiveSlackBytes } from "../options.ts";
 import type { RecoveredLog } from "../server-parts.ts";
 import type { ServerContext } from "./context.ts";
 

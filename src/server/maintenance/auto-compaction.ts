@@ -8,7 +8,7 @@
  */
 
 import type { Instant } from "../../base/ids.ts";
-import type { AutoCompactionPolicy } from "../../config/maintenance.ts";
+import type { AutoCompactionPolicy } from "../options.ts";
 
 const hourMs = 3_600_000;
 const samplesPerInterval = 10;

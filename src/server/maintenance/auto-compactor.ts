@@ -2,8 +2,8 @@
 import { messageOf } from "../../base/errors.ts";
 import type { Clock, Logger } from "../../base/ports.ts";
 import { repeat } from "../../base/repeat.ts";
-import type { AutoCompactionPolicy } from "../../config/maintenance.ts";
 import { KvError } from "../../store/errors.ts";
+import type { AutoCompactionPolicy } from "../options.ts";
 import { AutoCompaction } from "./auto-compaction.ts";
 
 export interface AutoCompactorModules {

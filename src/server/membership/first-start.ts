@@ -2,8 +2,9 @@
  * A member of a new cluster that finds no data of its own: whether that is its first start. One that ran already, and lost its data,
  * would vote a second time in a term that it has forgotten, and lack entries that were acknowledged with its help.
  */
-import type { InitialMember } from "../../config/config.ts";
+
 import type { ClusterIdentity } from "../identity.ts";
+import type { InitialMember } from "../initial-cluster.ts";
 import type { ClusterView } from "./cluster-view.ts";
 import { JoinError } from "./join.ts";
 

@@ -4,10 +4,10 @@
  */
 import { setTimeout as pause } from "node:timers/promises";
 import type { Clock, Logger } from "../../base/ports.ts";
-import type { ServerConfig } from "../../config/config.ts";
 import { inspect } from "../../storage/data-dir/data-directory.ts";
 import { findCluster } from "../bootstrap/find-cluster.ts";
 import { type ClusterIdentity, clusterIdentity } from "../identity.ts";
+import type { ServerConfig } from "../options.ts";
 import { memberAsker } from "./ask-member.ts";
 import { confirmedViewPath } from "./cluster-view.ts";
 import { assertFirstStart } from "./first-start.ts";

@@ -4,8 +4,8 @@
  */
 import { AgentError } from "../../base/errors.ts";
 import type { MemberId } from "../../base/ids.ts";
-import type { InitialMember } from "../../config/config.ts";
 import type { ClusterIdentity } from "../identity.ts";
+import type { InitialMember } from "../initial-cluster.ts";
 import type { ClusterView } from "./cluster-view.ts";
 
 /** Nothing was written; the message says what to do. */

@@ -1,22 +1,16 @@
 /** Starting a member that already has data: what its directory adds to the flags, and where the two disagree. */
 import type { Logger } from "../../base/ports.ts";
-import { isLoopback, type ServerConfig } from "../../config/config.ts";
-import type { RunFlags } from "../../config/flags.ts";
+import { isLoopback } from "../../host/urls.ts";
 import { inspect } from "../../storage/data-dir/data-directory.ts";
 import type { Member } from "../../store/kv.ts";
 import type { ClusterIdentity } from "../identity.ts";
+import type { ServerConfig } from "../options.ts";
 
 /** The peer URLs of this member's first start; null if the directory holds no member of that name. Throws DataDirError. */
 export async function storedPeerUrls(dataDir: string, name: string): Promise<readonly string[] | null> {
   const found = await inspect(dataDir);
   if (found === null || found.name !== name) return null;
   return found.start?.members.find((member) => member.id === found.memberId)?.peerUrls ?? null;
-}
-
-/** Supplies the stored peer URLs unless a flag names some. All default addresses follow from them, as at the first start. */
-export function withPeerUrls(flags: RunFlags, stored: readonly string[] | null): RunFlags {
-  if (stored === null || flags["initial-cluster"] || flags["initial-advertise-peer-urls"]) return flags;
-  return { ...flags, "initial-advertise-peer-urls": stored.join(",") };
 }
 
 /** Warns rather than refuses: a tunnel may lead to loopback, and a service file may have outdated `--initial-*` flags. */

@@ -1,7 +1,7 @@
 /** Checks the grant that new credentials ask for. */
 import type { Budget, Grant } from "../../api/core/access.ts";
-import { isDomainPattern, isProjectPattern } from "../../apps/spec/grant.ts";
 import { TrustError } from "./errors.ts";
+import { isDomainPattern, isProjectPattern } from "./project-patterns.ts";
 
 export interface GrantRequest extends Omit<Grant, "projects" | "blocksLinkLocal"> {
   readonly projects?: readonly string[] | undefined;

@@ -1,6 +1,6 @@
 /** The store roles of a secured cluster, and the kind of caller that a user's roles make it. */
 import type { Role } from "../../api/core/access.ts";
-import { registryPrefix } from "../../units/core/registry.ts";
+import { registryPrefix } from "../../base/agent-keys.ts";
 import { TrustError } from "./errors.ts";
 import { type CredentialRecord, type HostRole, networkPrefix } from "./records.ts";
 

@@ -1,5 +1,6 @@
 /** The store as the clients of a secured cluster see it: the records cannot be written, and a worker writes only what is its own. */
 
+import { registryPrefix } from "../../base/agent-keys.ts";
 import { equalBytes, prefixEnd, utf8 } from "../../base/bytes.ts";
 import { LimitedLog } from "../../base/limited-log.ts";
 import type { Clock, Logger } from "../../base/ports.ts";
@@ -10,7 +11,6 @@ import { type CallOptions, type Init, type KvClient, KvError } from "../../store
 import { GrpcCode } from "../../store/wire/grpc-code.ts";
 import { TxnRequest, type TxnResponse } from "../../store/wire/messages.ts";
 import { kvErrorOfStatus } from "../../store/wire/status.ts";
-import { registryPrefix } from "../../units/core/registry.ts";
 import { giveUpUnit, unchangedBelow } from "../../units/core/registry-writes.ts";
 import { hostNameOf } from "../core/identity.ts";
 import { RateLimit } from "../core/rate-limit.ts";

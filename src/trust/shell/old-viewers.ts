@@ -1,8 +1,9 @@
 /** Migrates the viewers whose role could read the registry, and so the values of variables (docs/internals/format-trust.md). */
+
+import { registryPrefix } from "../../base/agent-keys.ts";
 import { prefixEnd, utf8 } from "../../base/bytes.ts";
 import type { AdminClient } from "../../store/admin.ts";
 import type { AuthTable } from "../../store/auth/auth-table.ts";
-import { registryPrefix } from "../../units/core/registry.ts";
 import { viewerPrefixes, viewerRole } from "../core/roles.ts";
 import { addRole } from "./accounts.ts";
 

@@ -9,7 +9,7 @@ import { Instant } from "../../base/ids.ts";
 import type { Clock } from "../../base/ports.ts";
 import { problemText } from "../../base/problem.ts";
 import { sleep } from "../../base/sleep.ts";
-import { isRemoteUrl } from "../../config/open-addresses.ts";
+import { isRemoteUrl } from "../../host/urls.ts";
 import { type OpenPort, openStoreProblem } from "../core/open-ports.ts";
 
 export interface StoreMember {

@@ -1,8 +1,8 @@
 /** What runs where, and what each machine uses and has reserved. */
 import type { JSX } from "preact";
-import { type HostDrain, undrainEffect } from "../../apps/spec/drain.ts";
 import type { HostUsage } from "../../apps/usage/core/views.ts";
 import { localTimeText } from "../../base/duration.ts";
+import { type HostDrain, undrainEffect } from "../../status/core/drain.ts";
 import type { Resources } from "../../status/document.ts";
 import { drainingKey } from "../../units/core/report.ts";
 import { call } from "../api.ts";

@@ -7,9 +7,10 @@ import {
   operationLimits,
 } from "../../apps/operations/core/records.ts";
 import type { RolloutResult } from "../../apps/services/core/project-operations.ts";
-import { defaultProject, projectOf } from "../../apps/spec/names.ts";
+import { projectOf } from "../../apps/spec/names.ts";
 import type { TaskProgress } from "../../apps/volumes/core/views.ts";
 import { localTimeText } from "../../base/duration.ts";
+import { defaultProject } from "../../trust/core/project-patterns.ts";
 import { call } from "../api.ts";
 import { type Cluster, linkTo } from "../cluster.ts";
 import { Action } from "../components/action.tsx";

@@ -2,8 +2,9 @@
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 import type { ServiceEvent } from "../../apps/services/core/views.ts";
-import { defaultProject, exactName } from "../../apps/spec/names.ts";
+import { exactName } from "../../apps/spec/names.ts";
 import { localTimeText } from "../../base/duration.ts";
+import { defaultProject } from "../../trust/core/project-patterns.ts";
 import { call } from "../api.ts";
 import type { Mark } from "../components/chart.tsx";
 import { Card, Empty, Loaded, Notice, Notices } from "../components/layout.tsx";

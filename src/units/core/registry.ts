@@ -8,6 +8,7 @@
  * `lease/engine-leader`: rewritten by each new engine; its mod revision is compared by every transaction of that engine, so that a former one is refused.
  */
 
+import { registryPrefix } from "../../base/agent-keys.ts";
 import { jsonOrNull } from "../../base/json.ts";
 import { tiesIn } from "./replica.ts";
 import { drainingKey } from "./report.ts";
@@ -15,9 +16,6 @@ import { commonRequirementsOf, type Requirements, requirementsOf } from "./requi
 import { type DesiredState, desiredStateOf, type LostMode, lostModeDefault, lostModeOf } from "./state.ts";
 import { parseUnitFile, type UnitOption } from "./unit-file.ts";
 import { unitNameProblem } from "./unit-name.ts";
-
-/** fleet's default; ends in a slash. */
-export const registryPrefix = "/_coreos.com/fleet/";
 
 /** The service controller's keys. They share the registry's watch, so the controller sees them and the units at one revision. */
 export const recordsPrefix: string = `${registryPrefix}services/`;
@@ -37,8 +35,6 @@ export const registryKeys = {
   engineLeader: (): string => `${registryPrefix}lease/engine-leader`,
   /** Dynamic metadata: an empty value hides the machine's own. */
   metadata: (machine: string, key: string): string => `${registryPrefix}machines/${machine}/metadata/${key}`,
-  /** A digest of what the agent of that machine shows to others to prove that it is one of them (server/auth/store-pass.ts). */
-  pass: (machine: string): string => `${registryPrefix}pass/${machine}`,
   /** The cluster's LostMode for units that name none. */
   defaultLost: (): string => `${registryPrefix}defaults/lost`,
   /** The cluster's format, in decimal. */

@@ -2,12 +2,14 @@
  * The engine's claim on the registry: a key that each new engine rewrites. Its mod revision is the claim; whoever claimed last is the
  * engine, and everything that an engine writes or promises depends on its claim still standing.
  */
+
+import { registryPrefix } from "../../base/agent-keys.ts";
 import { prefixEnd, utf8 } from "../../base/bytes.ts";
 import type { Clock } from "../../base/ports.ts";
 import { SharedRun } from "../../base/shared-run.ts";
 import { sleep } from "../../base/sleep.ts";
 import { type KvClient, KvError } from "../../store/kv.ts";
-import { registryKeys, registryPrefix } from "../core/registry.ts";
+import { registryKeys } from "../core/registry.ts";
 import { claimEngine } from "../core/registry-writes.ts";
 import type { RegistryView } from "./registry-view.ts";
 

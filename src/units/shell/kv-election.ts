@@ -5,13 +5,13 @@
  * until its TTL after it last *asked* for a renewal that was granted, so two agents never believe it at once.
  */
 
+import { registryPrefix } from "../../base/agent-keys.ts";
 import { utf8 } from "../../base/bytes.ts";
 import type { Instant } from "../../base/ids.ts";
 import { jsonOrNull } from "../../base/json.ts";
 import type { Clock, Logger, Timer } from "../../base/ports.ts";
 import { storeProblem } from "../../client/store-problem.ts";
 import type { KvClient } from "../../store/kv.ts";
-import { registryPrefix } from "../core/registry.ts";
 import type { LeaderLocator } from "./ports.ts";
 
 /** fleet.md 6.1: 5 engine reconcile intervals of 2 s. */

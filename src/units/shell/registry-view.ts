@@ -1,4 +1,6 @@
 /** This agent's copy of the registry, kept up to date by a watch; who needs a certain revision can await it. */
+
+import { registryPrefix } from "../../base/agent-keys.ts";
 import { utf8 } from "../../base/bytes.ts";
 import { Instant } from "../../base/ids.ts";
 import type { Clock, Logger } from "../../base/ports.ts";
@@ -7,7 +9,7 @@ import { runSliced } from "../../base/time-slice.ts";
 import { followPrefix, isDelete } from "../../client/follow-prefix.ts";
 import { lacksRights, storeFailure } from "../../client/store-problem.ts";
 import { type Event, type KeyValue, type KvClient, KvError } from "../../store/kv.ts";
-import { Registry, type RegistryChange, type RegistryDelta, registryPrefix } from "../core/registry.ts";
+import { Registry, type RegistryChange, type RegistryDelta } from "../core/registry.ts";
 
 interface Waiter {
   readonly revision: number;

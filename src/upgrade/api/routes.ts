@@ -5,7 +5,7 @@ import { admins, hosts, unlessFromHost } from "../../api/core/access.ts";
 import { empty, nullable, object, undescribed } from "../../api/openapi/schema.ts";
 import { type RouteGroup, routesWith } from "../../api/route.ts";
 import { serviceErrors } from "../../apps/services/api/errors.ts";
-import { ServiceError } from "../../apps/spec/errors.ts";
+import { ServiceError } from "../../records/core/service-error.ts";
 import { callerOf } from "../../trust/api/respond.ts";
 import { httpStatusOf, UpgradeError } from "../core/errors.ts";
 import { actions, type Mandate, mandateOf } from "../core/records.ts";

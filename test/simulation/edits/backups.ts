@@ -2,7 +2,7 @@
 import { backupKeys, defaults } from "../../../src/apps/backup/core/records.ts";
 import { pendingTag } from "../../../src/apps/backup/core/snapshots.ts";
 import { Repository } from "../../../src/apps/backup/shell/repository.ts";
-import { conflict } from "../../../src/apps/spec/errors.ts";
+import { conflict } from "../../../src/records/core/service-error.ts";
 import type { World } from "./world.ts";
 
 export class FakeRestic {

@@ -5,9 +5,8 @@ import { readServiceFiles } from "../../../src/apps/formats/read.ts";
 import { isActive, type Operation } from "../../../src/apps/operations/core/records.ts";
 import { verdictOf } from "../../../src/apps/services/core/verdict.ts";
 import type { DeployResponse, ServiceChange } from "../../../src/apps/services/core/views.ts";
-import { ServiceError } from "../../../src/apps/spec/errors.ts";
-
 import { sleep } from "../../../src/base/sleep.ts";
+import { ServiceError } from "../../../src/records/core/service-error.ts";
 import { writeMetadata } from "../../../src/units/core/registry-writes.ts";
 import { drainingKey } from "../../../src/units/core/report.ts";
 import type { Result } from "./events.ts";

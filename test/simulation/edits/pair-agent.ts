@@ -1,6 +1,5 @@
 /** A host's real lease and gate, over a simulated network, clock and freezer. */
 import { namesUnder } from "../../../src/apps/services/core/records.ts";
-import { ServiceError } from "../../../src/apps/spec/errors.ts";
 import { standbyOwner } from "../../../src/apps/spec/standby.ts";
 import { volumeKeyPrefix } from "../../../src/apps/spec/volumes.ts";
 import { recordPairing } from "../../../src/apps/volumes/standby/shell/load-pairs.ts";
@@ -8,6 +7,7 @@ import { Pairs } from "../../../src/apps/volumes/standby/shell/pairs.ts";
 import { formats } from "../../../src/base/format.ts";
 import { silent } from "../../../src/base/ports.ts";
 import { sleep } from "../../../src/base/sleep.ts";
+import { ServiceError } from "../../../src/records/core/service-error.ts";
 import type { Host } from "./host.ts";
 import type { World } from "./world.ts";
 

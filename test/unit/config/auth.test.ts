@@ -3,9 +3,10 @@ import { generateKeyPairSync } from "node:crypto";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "tap";
-import { type JwtOptions, parseAuth } from "../../../src/config/auth.ts";
-import { ConfigError } from "../../../src/config/values.ts";
+import { ConfigError } from "../../../src/base/config-error.ts";
+import { parseAuth } from "../../../src/config/auth.ts";
 import { readJwtKeys } from "../../../src/server/auth/jwt-keys.ts";
+import type { JwtOptions } from "../../../src/server/auth/options.ts";
 
 test("defaults are etcd's", (t) => {
   t.same(parseAuth({}), { token: { type: "simple", ttlMs: 300_000 }, bcryptCost: 10 });

@@ -1,8 +1,8 @@
 import { test } from "tap";
+import { ConfigError } from "../../../src/base/config-error.ts";
 import { parseConfig } from "../../../src/config/config.ts";
 import type { RunFlags } from "../../../src/config/flags.ts";
-import { assertApart, listenAddresses } from "../../../src/config/urls.ts";
-import { ConfigError } from "../../../src/config/values.ts";
+import { assertApart, listenAddresses } from "../../../src/host/urls.ts";
 
 const three = "h1=http://10.0.0.1:2380,h2=http://10.0.0.2:2380,h3=http://10.0.0.3:2380";
 

@@ -1,11 +1,11 @@
 import { test } from "tap";
+import { ConfigError } from "../../../src/base/config-error.ts";
 import { loadAllCommands } from "../../../src/cli/agent-commands.ts";
 import { parse } from "../../../src/cli/parse.ts";
 import { runOptions } from "../../../src/cli/run/options.ts";
 import { parseConfig } from "../../../src/config/config.ts";
 import type { RunFlags } from "../../../src/config/flags.ts";
 import { parseMaintenance } from "../../../src/config/maintenance.ts";
-import { ConfigError } from "../../../src/config/values.ts";
 
 const agentCommands = await loadAllCommands();
 

@@ -1,7 +1,7 @@
 import { test } from "tap";
+import { ConfigError } from "../../../src/base/config-error.ts";
 import { type AgentConfig, parseConfig } from "../../../src/config/config.ts";
 import type { RunFlags } from "../../../src/config/flags.ts";
-import { ConfigError } from "../../../src/config/values.ts";
 
 const https = { "listen-client-urls": "https://127.0.0.1:2379" };
 const pair = { "cert-file": "server.pem", "key-file": "server.key" };

@@ -1,8 +1,8 @@
 /** What the store holds of alerts, and its changes (docs/internals/format-alerts.md). */
 
 import { assertKnownFormat, type RecordKey, type Versioned } from "../../../records/core/record.ts";
-import { conflict, ServiceError } from "../../spec/errors.ts";
-import { labelPattern } from "../../spec/names.ts";
+import { conflict, ServiceError } from "../../../records/core/service-error.ts";
+import { labelPattern } from "../../../trust/core/project-patterns.ts";
 import type { OutageRecord, OutageStep } from "./route-outages.ts";
 import type { Change } from "./tracker.ts";
 import {

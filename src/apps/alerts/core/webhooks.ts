@@ -1,7 +1,7 @@
 /** The requests that each kind of webhook takes, and the reaction to its response. */
 
 import { backoffMs } from "../../../base/backoff.ts";
-import { ServiceError } from "../../spec/errors.ts";
+import { ServiceError } from "../../../records/core/service-error.ts";
 import { alertLimits, type Message } from "./state.ts";
 import type { AlertFormat, ClusterProblem } from "./views.ts";
 

@@ -2,8 +2,8 @@
 import { utf8 } from "../../../base/bytes.ts";
 import { AgentError, messageOf } from "../../../base/errors.ts";
 import type { Clock, Logger } from "../../../base/ports.ts";
+import { ServiceError } from "../../../records/core/service-error.ts";
 import type { Secrets } from "../../secrets/shell/store.ts";
-import { ServiceError } from "../../spec/errors.ts";
 import { type Attempt, type Message, secretOf, type Target, withAttempt } from "../core/state.ts";
 import {
   errorOf,

@@ -2,8 +2,8 @@
 import { admins, unlessFromHost } from "../../../api/core/access.ts";
 import { undescribed } from "../../../api/openapi/schema.ts";
 import { type RouteGroup, routesWith } from "../../../api/route.ts";
+import { conflict } from "../../../records/core/service-error.ts";
 import { serviceErrors } from "../../services/api/errors.ts";
-import { conflict } from "../../spec/errors.ts";
 import type { HostBackups, HostCall } from "../host/host-backups.ts";
 
 interface Modules {

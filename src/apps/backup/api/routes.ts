@@ -12,12 +12,12 @@ import {
 } from "../../../api/core/access.ts";
 import { flag, list, nullable, object, optional, text, time, where } from "../../../api/openapi/schema.ts";
 import { type RouteGroup, routesWith } from "../../../api/route.ts";
+import { ServiceError } from "../../../records/core/service-error.ts";
 import { operationId, waitOf, waitQuery } from "../../operations/api/schemas.ts";
 import { serviceErrors, withoutBody } from "../../services/api/errors.ts";
 import { forwardingRoute } from "../../services/api/forwarding.ts";
 import { closed } from "../../services/api/schemas.ts";
 import type { LeaderCommands } from "../../services/shell/leader-commands.ts";
-import { ServiceError } from "../../spec/errors.ts";
 import { volumeNote } from "../../volumes/api/notes.ts";
 import { sendArchive } from "../../volumes/api/routes.ts";
 import { removalMax } from "../core/removal.ts";

@@ -1,5 +1,5 @@
 /** What a host reports of a backup. The leader passes it to restic and stores it, so it is validated like any input. */
-import { unavailable } from "../../spec/errors.ts";
+import { unavailable } from "../../../records/core/service-error.ts";
 import type { Method, Pause } from "./records.ts";
 
 export interface Captured extends Pause {

@@ -1,10 +1,10 @@
 /** How host paths and the data in an image's VOLUME are backed up, and where they are restored. */
 import { formats } from "../../../base/format.ts";
+import { conflict, ServiceError } from "../../../records/core/service-error.ts";
 import type { Catalog } from "../../services/core/catalog.ts";
 import { type Directory, directoriesOf, isExcluded, type Location } from "../../services/core/directories.ts";
 import { type Cluster, hostName } from "../../services/core/observe.ts";
 import { slotTemplate } from "../../spec/container.ts";
-import { conflict, ServiceError } from "../../spec/errors.ts";
 import { isBelow } from "../../spec/mounts.ts";
 import { isHostPath, type Volume, volumeId } from "../../spec/volumes.ts";
 import { assertReachable, isLive, matchingVolume } from "../../volumes/core/groups.ts";

@@ -2,7 +2,9 @@
  * Finds backups by project and volume. A snapshot is tagged with a volume's ID, which has the name of the service that first mounted
  * it. A volume that is removed and created again may therefore get another ID.
  */
-import { defaultProject, localName, projectOf } from "../../spec/names.ts";
+
+import { defaultProject } from "../../../trust/core/project-patterns.ts";
+import { localName, projectOf } from "../../spec/names.ts";
 import { type Volume, volumeId } from "../../spec/volumes.ts";
 import { withoutDefaultProject } from "../../volumes/core/groups.ts";
 import type { Backup } from "./snapshots.ts";

@@ -1,5 +1,5 @@
 /** A repository's location and credentials, and the meaning of restic's errors. */
-import { ServiceError, unavailable } from "../../spec/errors.ts";
+import { ServiceError, unavailable } from "../../../records/core/service-error.ts";
 
 export interface Credentials {
   readonly password: string;

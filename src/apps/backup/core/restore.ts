@@ -1,7 +1,8 @@
 /** Decides what a restore replaces, from which backup and on which host, or why it is refused. */
+
+import { conflict } from "../../../records/core/service-error.ts";
 import type { Cluster } from "../../services/core/observe.ts";
 import { latestSpec } from "../../services/core/slots/placement.ts";
-import { conflict } from "../../spec/errors.ts";
 import { projectOfVolume } from "../../spec/grant.ts";
 import { projectOf } from "../../spec/names.ts";
 import { isHostPath, overlaps, type Volume, volumeId } from "../../spec/volumes.ts";

@@ -5,12 +5,13 @@
  *                      ▲                       │
  *                      └── the leader changed ─┘
  */
+
+import { conflict } from "../../../records/core/service-error.ts";
 import type { Operation } from "../../operations/core/records.ts";
 import type { Catalog } from "../../services/core/catalog.ts";
 import { decideScale, deployedSpec, stateOf } from "../../services/core/commands.ts";
 import type { Cluster } from "../../services/core/observe.ts";
 import type { ServiceState } from "../../services/core/records.ts";
-import { conflict } from "../../spec/errors.ts";
 import { resolveName } from "../../spec/names.ts";
 import { isHostPath, type KeptCopy, type Volume, volumeId } from "../../spec/volumes.ts";
 import { areInOneSubvolume, type Choice } from "../../volumes/core/commands.ts";

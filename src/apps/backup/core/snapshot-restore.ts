@@ -1,8 +1,8 @@
 /** Decides whether a restore reads a snapshot in a project's pool instead of a backup, and what it then replaces. */
 
+import { conflict } from "../../../records/core/service-error.ts";
 import type { Snapshot } from "../../replicas/core/pool-layout.ts";
 import type { Cluster } from "../../services/core/observe.ts";
-import { conflict } from "../../spec/errors.ts";
 import { projectOf } from "../../spec/names.ts";
 import { isHostPath, type Volume, volumeId } from "../../spec/volumes.ts";
 import {

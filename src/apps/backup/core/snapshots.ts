@@ -2,7 +2,7 @@
  * The tags of restic snapshots, and the choice of snapshots to restore and to forget. A snapshot is written with the tag
  * `argosy-pending`. It becomes a backup when the leader has validated it and replaced that tag with `argosy`.
  */
-import { ServiceError } from "../../spec/errors.ts";
+import { ServiceError } from "../../../records/core/service-error.ts";
 import type { Volume } from "../../spec/volumes.ts";
 import { volumeId } from "../../spec/volumes.ts";
 import type { Retention } from "./records.ts";

@@ -1,8 +1,8 @@
 /** Which volumes are backed up and how, and whether their backups are in order. */
 
+import { conflict } from "../../../records/core/service-error.ts";
 import type { Catalog } from "../../services/core/catalog.ts";
 import { belongsToHost, isExcluded, writtenPathsIn } from "../../services/core/directories.ts";
-import { conflict } from "../../spec/errors.ts";
 import { savedPathOf } from "../../spec/image-data.ts";
 import { type Remedy, remedy } from "../../spec/remedy.ts";
 import type { ServiceSpec } from "../../spec/spec.ts";

@@ -3,10 +3,10 @@
 import { randomUUID } from "node:crypto";
 import type { Logger } from "../../../base/ports.ts";
 import type { Program } from "../../../host/command/program.ts";
+import { unavailable } from "../../../records/core/service-error.ts";
 import { containerNameOf, type ReplicaUnit } from "../../replicas/core/unit.ts";
 import { killChecks, markVariable } from "../../replicas/host/checks.ts";
 import { likeUnit, mainPidOf } from "../../replicas/host/like-unit.ts";
-import { unavailable } from "../../spec/errors.ts";
 import type { FreezerHost } from "./freezer.ts";
 
 export interface DumpHost extends FreezerHost {

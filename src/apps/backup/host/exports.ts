@@ -2,9 +2,9 @@
 import { randomUUID } from "node:crypto";
 import { readdir, rm } from "node:fs/promises";
 import type { Readable } from "node:stream";
+import { unavailable } from "../../../records/core/service-error.ts";
 import type { LocalReplicas } from "../../replicas/host/local-replicas.ts";
 import { runToEnd, runUntimed } from "../../replicas/host/programs.ts";
-import { unavailable } from "../../spec/errors.ts";
 import { isSameName, nameOfMount, type VolumeName } from "../../spec/volumes.ts";
 import { streamOf } from "../../volumes/host/relay.ts";
 import { asServiceError } from "../../volumes/host/respond.ts";

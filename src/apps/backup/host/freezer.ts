@@ -7,9 +7,9 @@ import { once } from "node:events";
 import { appendFile, mkdir, readdir, readFile, rm, writeFile } from "node:fs/promises";
 import { setTimeout as delay } from "node:timers/promises";
 import type { Commands } from "../../../host/command/commands.ts";
+import { unavailable } from "../../../records/core/service-error.ts";
 import { statOf } from "../../../supervisor/host/proc.ts";
 import { type Member, memberFinder } from "../../replicas/host/unit-processes.ts";
-import { unavailable } from "../../spec/errors.ts";
 
 export interface FreezerHost {
   readonly runDirectory: string;

@@ -1,8 +1,8 @@
 /** Saves directories in a pool from a snapshot of their subvolume, so that no replica pauses. */
 import { basename, dirname } from "node:path";
+import { unavailable } from "../../../records/core/service-error.ts";
 import { parsePooledPath, subvolumePath } from "../../replicas/core/pool-layout.ts";
 import type { Pools } from "../../replicas/host/pools.ts";
-import { unavailable } from "../../spec/errors.ts";
 import type { Captured } from "../core/captured.ts";
 import type { CaptureRequest } from "./capture.ts";
 import type { Restic } from "./restic.ts";

@@ -8,10 +8,10 @@ import { messageOf } from "../../../base/errors.ts";
 import type { Logger } from "../../../base/ports.ts";
 import type { Commands } from "../../../host/command/commands.ts";
 import type { Program } from "../../../host/command/program.ts";
+import { unavailable } from "../../../records/core/service-error.ts";
 import { searchPath } from "../../../supervisor/core/directives/command.ts";
 import type { FetchTool } from "../../images/core/tools.ts";
 import { memoryFileSystems, kill as sendSignal } from "../../replicas/host/programs.ts";
-import { unavailable } from "../../spec/errors.ts";
 import { type Access, locationOf, resticError } from "../core/repository.ts";
 
 export interface ResticHost {

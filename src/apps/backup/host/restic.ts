@@ -4,7 +4,7 @@ import { createInterface } from "node:readline";
 import type { Readable } from "node:stream";
 import { jsonOrNull } from "../../../base/json.ts";
 import { DiskReserveError, guardSpace } from "../../../host/disk-reserve.ts";
-import { unavailable } from "../../spec/errors.ts";
+import { unavailable } from "../../../records/core/service-error.ts";
 import { type Access, locationOf } from "../core/repository.ts";
 import { pendingTag, type Snapshot } from "../core/snapshots.ts";
 import { type Invocation, type ResticHost, runRestic } from "./restic-process.ts";

@@ -1,10 +1,10 @@
 /** One run of backups: volumes, the store with its pushed images, verification and retention. A failed part does not stop the others. */
 import { repeat } from "../../../base/repeat.ts";
 import { sleep } from "../../../base/sleep.ts";
+import { conflict, ServiceError } from "../../../records/core/service-error.ts";
 import { runningPushedImages } from "../../images/core/records.ts";
 import type { Directory } from "../../services/core/directories.ts";
 import { hostName } from "../../services/core/observe.ts";
-import { conflict, ServiceError } from "../../spec/errors.ts";
 import { isHostPath, isRunning, type Volume, volumeId, waysOut } from "../../spec/volumes.ts";
 import {
   assertReachable,

@@ -3,10 +3,10 @@
 import type { Grant } from "../../../api/core/access.ts";
 import { repeat } from "../../../base/repeat.ts";
 import { TaskLoop } from "../../../base/task-loop.ts";
+import { conflict } from "../../../records/core/service-error.ts";
 import { isActive, type Operation } from "../../operations/core/records.ts";
 import type { RunningOperation } from "../../operations/shell/runner.ts";
 import type { Directory } from "../../services/core/directories.ts";
-import { conflict } from "../../spec/errors.ts";
 import { projectOfVolume } from "../../spec/grant.ts";
 import { type Volume, volumeId } from "../../spec/volumes.ts";
 import { findVolume } from "../../volumes/core/groups.ts";

@@ -1,6 +1,7 @@
 /** Restores a directory that has no volume record. No task can hold its replicas, so the host refuses while one of them runs. */
+
+import { conflict } from "../../../records/core/service-error.ts";
 import { hostName } from "../../services/core/observe.ts";
-import { conflict } from "../../spec/errors.ts";
 import { restoreTarget } from "../core/directories.ts";
 import { backupView } from "../core/operations.ts";
 import { usingText } from "../core/restore.ts";

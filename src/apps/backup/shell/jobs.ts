@@ -2,7 +2,7 @@
 import { randomUUID } from "node:crypto";
 import { AgentError, messageOf } from "../../../base/errors.ts";
 import type { Logger } from "../../../base/ports.ts";
-import { ServiceError } from "../../spec/errors.ts";
+import { ServiceError } from "../../../records/core/service-error.ts";
 import type { TaskStart } from "../../volumes/core/views.ts";
 import { backupView } from "../core/operations.ts";
 import type { BackupView, JobView } from "../core/views.ts";

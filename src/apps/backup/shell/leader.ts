@@ -2,15 +2,15 @@
 
 import type { Clock, Logger } from "../../../base/ports.ts";
 import { SerialQueue } from "../../../base/serial-queue.ts";
+import { conflict, ServiceError } from "../../../records/core/service-error.ts";
 import type { AdminClient } from "../../../store/admin.ts";
+import { defaultProject } from "../../../trust/core/project-patterns.ts";
 import { mayBeLateForMs } from "../../../units/core/host-state.ts";
 import type { Registry } from "../../../units/core/registry.ts";
 import type { Intent } from "../../operations/core/records.ts";
 import type { RunningOperation } from "../../operations/shell/runner.ts";
 import type { Cluster } from "../../services/core/observe.ts";
-import { conflict, ServiceError } from "../../spec/errors.ts";
 import { grantKey, isWithinShare, projectOfVolume } from "../../spec/grant.ts";
-import { defaultProject } from "../../spec/names.ts";
 import { isHostPath, type Volume, volumeId } from "../../spec/volumes.ts";
 import { findVolume } from "../../volumes/core/groups.ts";
 import type { RunningTask, VolumeLeader } from "../../volumes/shell/leader.ts";

@@ -2,14 +2,15 @@
 
 import type { Grant } from "../../../api/core/access.ts";
 import { unlessAgentError } from "../../../base/errors.ts";
+import { conflict, ServiceError } from "../../../records/core/service-error.ts";
+import { defaultProject } from "../../../trust/core/project-patterns.ts";
 import { isActive, type Operation } from "../../operations/core/records.ts";
 import type { Wait } from "../../operations/shell/changes.ts";
 import type { OperationRunner, RunningOperation } from "../../operations/shell/runner.ts";
 import type { Catalog } from "../../services/core/catalog.ts";
 import { assertNoneOf } from "../../services/core/project-operations.ts";
-import { conflict, ServiceError } from "../../spec/errors.ts";
 import { assertProject, forbidden, hasProject, projectOfVolume } from "../../spec/grant.ts";
-import { defaultProject, projectOf, resolveName } from "../../spec/names.ts";
+import { projectOf, resolveName } from "../../spec/names.ts";
 import { isHostPath, type Volume, volumeId } from "../../spec/volumes.ts";
 import { findVolume, groupOf, isLive, matchingVolume, writersOf } from "../../volumes/core/groups.ts";
 import type { VolumeLeader } from "../../volumes/shell/leader.ts";

@@ -2,10 +2,10 @@
 
 import { SerialQueue } from "../../../base/serial-queue.ts";
 import type { RecordWrite } from "../../../records/core/record.ts";
+import { conflict, ServiceError } from "../../../records/core/service-error.ts";
 import type { RunningOperation } from "../../operations/shell/runner.ts";
 import type { Cluster } from "../../services/core/observe.ts";
 import { followsRecords } from "../../services/core/slots/placement.ts";
-import { conflict, ServiceError } from "../../spec/errors.ts";
 import { isHostPath, isRunning, type Volume, volumeId, waysOut } from "../../spec/volumes.ts";
 import { outcomeLines } from "../../volumes/core/describe.ts";
 import { hasLiveStandby, isLive, writtenWith } from "../../volumes/core/groups.ts";

@@ -1,6 +1,7 @@
 /** Runs the operation that restores all members of a database together. Its phases are in core/service-restore.ts. */
 
 import { prefixEnd, utf8 } from "../../../base/bytes.ts";
+import { conflict, ServiceError } from "../../../records/core/service-error.ts";
 import { servicePrefixOf } from "../../../trust/core/service-access.ts";
 import type { RunningOperation } from "../../operations/shell/runner.ts";
 import { decideScale, stateOf } from "../../services/core/commands.ts";
@@ -8,7 +9,6 @@ import { isExiting } from "../../services/core/observe.ts";
 import { goalOf } from "../../services/core/records.ts";
 import type { ServiceStatus } from "../../services/core/views.ts";
 import { awaitService } from "../../services/shell/await-service.ts";
-import { conflict, ServiceError } from "../../spec/errors.ts";
 import { type Volume, volumeId } from "../../spec/volumes.ts";
 import type { Choice } from "../../volumes/core/commands.ts";
 import { outcomeLines } from "../../volumes/core/describe.ts";

@@ -4,10 +4,10 @@ import { rm, stat, writeFile } from "node:fs/promises";
 import { utf8 } from "../../../base/bytes.ts";
 import { messageOf } from "../../../base/errors.ts";
 import { syncPath } from "../../../host/sync-directory.ts";
+import { conflict, ServiceError } from "../../../records/core/service-error.ts";
 import { nextTick } from "../../services/core/job.ts";
 import { hostName } from "../../services/core/observe.ts";
 import { followsRecords } from "../../services/core/slots/placement.ts";
-import { conflict, ServiceError } from "../../spec/errors.ts";
 import { isLive } from "../../volumes/core/groups.ts";
 import {
   backupKeys,

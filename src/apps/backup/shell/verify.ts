@@ -1,5 +1,5 @@
 /** Verifies the repository, and records what it finds. */
-import { ServiceError } from "../../spec/errors.ts";
+import { ServiceError } from "../../../records/core/service-error.ts";
 import { stateIn } from "../core/records.ts";
 import { damageIn } from "../core/repository.ts";
 import { type Backup, backupOfImage } from "../core/snapshots.ts";

@@ -3,10 +3,11 @@
 import { addressBytes, isWithin } from "../../../network/core/address.ts";
 import type { Explanation } from "../../../network/core/explain.ts";
 import type { Step } from "../../../network/core/way.ts";
+import { defaultProject } from "../../../trust/core/project-patterns.ts";
 import type { BalancerReport } from "../../../units/core/report.ts";
 import { type Endpoints, portsIn, serviceDomain, virtualRange } from "../../spec/endpoints.ts";
 import type { Membership } from "../../spec/membership.ts";
-import { defaultProject, fullName, resolveName } from "../../spec/names.ts";
+import { fullName, resolveName } from "../../spec/names.ts";
 import { slotText } from "./elements.ts";
 import { type BalancerHost, type Frontend, frontendsOf, idOf, ipv4Of, isFirewalled } from "./frontends.ts";
 

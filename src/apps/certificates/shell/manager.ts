@@ -3,8 +3,8 @@ import { AgentError } from "../../../base/errors.ts";
 import { Instant } from "../../../base/ids.ts";
 import type { Timer } from "../../../base/ports.ts";
 import { TaskLoop } from "../../../base/task-loop.ts";
+import { ServiceError } from "../../../records/core/service-error.ts";
 import { ChangeQueue } from "../../../units/core/change-queue.ts";
-import { ServiceError } from "../../spec/errors.ts";
 import { ingressSettingsIn, ingressSettingsKey } from "../../spec/ingress.ts";
 import { isWildcard } from "../core/names.ts";
 import {

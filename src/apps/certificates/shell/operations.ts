@@ -1,6 +1,6 @@
 /** The certificate commands. They run on the leader, and creating them starts its loop. */
 import { printable } from "../../../base/printable.ts";
-import { conflict, ServiceError } from "../../spec/errors.ts";
+import { conflict, ServiceError } from "../../../records/core/service-error.ts";
 import { certificateKeys, nameRecordIn } from "../core/records.ts";
 import { type CertificateView, certificateOfHost, certificateViews } from "../core/views.ts";
 import { CertificateManager } from "./manager.ts";

@@ -1,7 +1,7 @@
 /** Uploaded certificates. They share one record, so that a host finds the one for a name without a scan. */
 import { AgentError } from "../../../base/errors.ts";
 import { sleep } from "../../../base/sleep.ts";
-import { conflict, ServiceError } from "../../spec/errors.ts";
+import { conflict, ServiceError } from "../../../records/core/service-error.ts";
 import { certificateKeys, secretNames, type Upload, uploadsIn } from "../core/records.ts";
 import type { CertificateModules } from "./ports.ts";
 import type { CertificateStore } from "./store.ts";

@@ -1,8 +1,9 @@
 /** Which services a name means to a client. That depends on the client's project and networks. */
 import { isWithin } from "../../../network/core/address.ts";
+import { defaultProject } from "../../../trust/core/project-patterns.ts";
 import { MultiMap } from "../../../units/core/multi-map.ts";
 import { MemberIndex, type Membership } from "../../spec/membership.ts";
-import { defaultProject, fullName, localName, projectOf } from "../../spec/names.ts";
+import { fullName, localName, projectOf } from "../../spec/names.ts";
 
 export interface ClientScope {
   /** Equal for clients that get the same responses. */

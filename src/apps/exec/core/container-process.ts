@@ -1,5 +1,5 @@
 /** The process that the OCI runtime starts in a container, as `podman exec` would describe it. See the runtime specification's config.md. */
-import { ServiceError } from "../../spec/errors.ts";
+import { ServiceError } from "../../../records/core/service-error.ts";
 import type { CommandStart } from "./protocol.ts";
 
 export interface OciProcess {

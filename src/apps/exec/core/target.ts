@@ -1,10 +1,10 @@
 /** Chooses the replica for a session. It needs only this server's copy of the registry, so sessions work without a leader. */
 
 import type { Grant } from "../../../api/core/access.ts";
+import { conflict } from "../../../records/core/service-error.ts";
 import type { Catalog } from "../../services/core/catalog.ts";
 import { stateOf } from "../../services/core/commands.ts";
 import { assertUnprotected } from "../../services/core/confinement.ts";
-import { conflict } from "../../spec/errors.ts";
 import { resolveGranted } from "../../spec/grant.ts";
 
 export interface Target {

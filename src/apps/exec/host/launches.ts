@@ -2,11 +2,11 @@
 import { constants, existsSync } from "node:fs";
 import { open, readFile, writeFile } from "node:fs/promises";
 import type { Commands } from "../../../host/command/commands.ts";
+import { unavailable } from "../../../records/core/service-error.ts";
 import { containerNameOf, type ReplicaUnit } from "../../replicas/core/unit.ts";
 import { likeUnit, mainPidOf } from "../../replicas/host/like-unit.ts";
 import { podman, podmanEnvironment } from "../../replicas/host/programs.ts";
 import { memberFinder } from "../../replicas/host/unit-processes.ts";
-import { unavailable } from "../../spec/errors.ts";
 import { type AccountFiles, accountOf, execProcess, runtimeOf } from "../core/container-process.ts";
 import type { CommandStart } from "../core/protocol.ts";
 import type { Launch } from "./child.ts";

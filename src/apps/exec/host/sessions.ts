@@ -1,8 +1,8 @@
 /** A host's part of a session: waits for the replica, runs the command or connects the port, and reports how it ended. */
 import { setTimeout as delay } from "node:timers/promises";
+import { ServiceError, unavailable } from "../../../records/core/service-error.ts";
 import { findInit } from "../../replicas/host/host-facts.ts";
 import type { LocalReplica, LocalReplicas } from "../../replicas/host/local-replicas.ts";
-import { ServiceError, unavailable } from "../../spec/errors.ts";
 import { forbidden } from "../../spec/grant.ts";
 import { type CommandStart, type Message, type Start, sessionLimits } from "../core/protocol.ts";
 import type { Link } from "../shell/link.ts";

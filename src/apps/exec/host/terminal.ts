@@ -4,7 +4,7 @@ import { type Readable, Writable } from "node:stream";
 import { ReadStream } from "node:tty";
 import { errnoOf, messageOf } from "../../../base/errors.ts";
 import { libc } from "../../../host/libc.ts";
-import { unavailable } from "../../spec/errors.ts";
+import { unavailable } from "../../../records/core/service-error.ts";
 import type { Size } from "../core/protocol.ts";
 import { O_PATH } from "./processes.ts";
 

@@ -7,7 +7,7 @@ import { grantOf } from "../../../api/connection-user.ts";
 import { claimOf } from "../../../api/http-memory.ts";
 import { isStillAuthorized, upgradeHeadOf } from "../../../api/upgrades.ts";
 import { AgentError } from "../../../base/errors.ts";
-import { ServiceError } from "../../spec/errors.ts";
+import { ServiceError } from "../../../records/core/service-error.ts";
 import { grantKey, isWithinShare } from "../../spec/grant.ts";
 import { isStart, type Start, sessionLimits, sessionProtocol } from "../core/protocol.ts";
 import { heartbeatMs, Link, type LinkOptions, socketOptions } from "./link.ts";

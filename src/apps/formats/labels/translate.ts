@@ -1,6 +1,7 @@
 /** Routes from the labels of Traefik and caddy-docker-proxy. Labels that cannot be translated give a warning, and block their path. */
+
+import { ServiceError } from "../../../records/core/service-error.ts";
 import type { Application } from "../../spec/application.ts";
-import { ServiceError } from "../../spec/errors.ts";
 import { anyHost, blockOf, hostsOverlap, isProxyImage } from "../../spec/proxy-labels.ts";
 import {
   ingressPorts,

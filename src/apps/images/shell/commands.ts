@@ -1,8 +1,8 @@
 /** The image and registry commands, which any server performs. Methods reject with AgentError. */
 import { AgentError } from "../../../base/errors.ts";
 import { SharedRun } from "../../../base/shared-run.ts";
+import { ServiceError } from "../../../records/core/service-error.ts";
 import { pushedTag } from "../../services/core/pushed-tags.ts";
-import { ServiceError } from "../../spec/errors.ts";
 import {
   familiarName,
   loginScope,

@@ -1,7 +1,7 @@
 /** The cluster's registry logins. They are one internal secret, and a record holds its version. */
 import { utf8 } from "../../../base/bytes.ts";
 import { recordIn } from "../../../records/core/record.ts";
-import { conflict, ServiceError } from "../../spec/errors.ts";
+import { conflict, ServiceError } from "../../../records/core/service-error.ts";
 import { imageLimits } from "../core/manifest.ts";
 import { imageKeys } from "../core/records.ts";
 import { closestScope, type Endpoint, type Login } from "../core/registry-settings.ts";

@@ -1,10 +1,10 @@
 /** Accepts pushed images. A push is acknowledged only when a second host has the image. */
 import { AgentError } from "../../../base/errors.ts";
+import { defaultProject } from "../../../trust/core/project-patterns.ts";
 import { type PushedTag, pushedTag, pushedTags } from "../../services/core/pushed-tags.ts";
 import { keptMs } from "../../services/core/records.ts";
 import { projectOfRepository } from "../../spec/grant.ts";
 import { isDigest, shortDigest } from "../../spec/image.ts";
-import { defaultProject } from "../../spec/names.ts";
 import { ImageError } from "../core/errors.ts";
 import { imageLimits, nestedIndex, parseDocument, partsOf } from "../core/manifest.ts";
 import { imageKeys, knownImages } from "../core/records.ts";

@@ -8,7 +8,7 @@
  *
  * Only the action sets the variable that releases a response, so any failure of it ends in status 504.
  */
-import { labelPattern } from "../../spec/names.ts";
+import { labelPattern } from "../../../trust/core/project-patterns.ts";
 import { routeId } from "../../spec/route.ts";
 import { ifHasLua } from "./lua.ts";
 import { proxyFiles } from "./names.ts";

@@ -1,10 +1,11 @@
 /** Gives a proxy the keys of its certificates and the users of its routes, and no other secret. */
+
+import { ServiceError, unavailable } from "../../../records/core/service-error.ts";
 import type { CallLeader } from "../../../trust/security.ts";
 import type { Registry } from "../../../units/core/registry.ts";
 import { isServedSecret } from "../../certificates/core/served.ts";
 import type { Secrets } from "../../secrets/shell/store.ts";
 import type { Cluster } from "../../services/core/observe.ts";
-import { ServiceError, unavailable } from "../../spec/errors.ts";
 import { ingressSettingsIn } from "../../spec/ingress.ts";
 import type { SecretRef } from "../core/state.ts";
 import { type RouteTable, runsProxy } from "../core/table.ts";

@@ -2,13 +2,13 @@
 
 import { AgentError } from "../../../base/errors.ts";
 import { assertKnownFormat, recordIn } from "../../../records/core/record.ts";
+import { conflict, ServiceError } from "../../../records/core/service-error.ts";
 import { isEvicted, isGone, isReporting, isUnreachable } from "../../../units/core/host-state.ts";
 import { certificateOfHost } from "../../certificates/core/views.ts";
 import type { Secrets } from "../../secrets/shell/store.ts";
 import { goalOf } from "../../services/core/records.ts";
 import { trafficReports } from "../../services/core/requests.ts";
 import type { Controller } from "../../services/shell/controller.ts";
-import { conflict, ServiceError } from "../../spec/errors.ts";
 import {
   addressRecordIn,
   type IngressSettings,

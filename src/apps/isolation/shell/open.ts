@@ -10,9 +10,9 @@ import { openLibc } from "../../../network/host/netlink/libc.ts";
 import { hasTable } from "../../../network/host/service-routing.ts";
 import type { OverlayAttacher } from "../../../network/shell/cni/attacher.ts";
 import type { NetworkModule } from "../../../network/shell/module.ts";
+import { unavailable } from "../../../records/core/service-error.ts";
 import type { Admission } from "../../replicas/host/replica-host.ts";
 import type { Directory } from "../../services/shell/directory.ts";
-import { unavailable } from "../../spec/errors.ts";
 import type { FilterHost } from "../core/table.ts";
 import type { Filter } from "./filter.ts";
 

@@ -2,7 +2,7 @@
 
 import { limitedJsonOrNull } from "../../../base/json.ts";
 import { withoutColors } from "../../../base/printable.ts";
-import { ServiceError, unavailable } from "../../spec/errors.ts";
+import { ServiceError, unavailable } from "../../../records/core/service-error.ts";
 
 export const logLimits = {
   /** Of the newest lines that a request selects by their number, or returns before it follows. */

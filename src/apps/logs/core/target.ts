@@ -1,6 +1,8 @@
 /** The units whose logs a name stands for. */
+
+import { isProjectName } from "../../../trust/core/project-patterns.ts";
 import { unitNameProblem } from "../../../units/core/unit-name.ts";
-import { isProjectName, projectOf } from "../../spec/names.ts";
+import { projectOf } from "../../spec/names.ts";
 import { serviceOfName } from "../../spec/replica-unit.ts";
 
 export type LogTarget =

@@ -9,7 +9,7 @@ import type { Steps } from "../../../base/steps.ts";
 import { runSliced } from "../../../base/time-slice.ts";
 import type { Commands } from "../../../host/command/commands.ts";
 import { CommandError } from "../../../host/command/errors.ts";
-import { unavailable } from "../../spec/errors.ts";
+import { unavailable } from "../../../records/core/service-error.ts";
 import {
   type JournalEntry,
   journalFields,

@@ -3,12 +3,12 @@
 import { type FileHandle, open, readdir, stat } from "node:fs/promises";
 import { join } from "node:path";
 import { errnoOf, messageOf, unlessMissing } from "../../../base/errors.ts";
+import { unavailable } from "../../../records/core/service-error.ts";
 import {
   type LogLine as FileLine,
   LineDecoder,
   wholeFrameBytes,
 } from "../../../supervisor/host/log-frame.ts";
-import { unavailable } from "../../spec/errors.ts";
 import { type LogLine, shortened } from "../core/records.ts";
 import { Tail } from "../core/tail.ts";
 import { covers, type LogTarget } from "../core/target.ts";

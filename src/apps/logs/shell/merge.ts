@@ -4,7 +4,7 @@ import type { Clock } from "../../../base/ports.ts";
 import { sleep } from "../../../base/sleep.ts";
 import { within } from "../../../base/within.ts";
 import type { AgentHost } from "../../../host/agent-client.ts";
-import { unavailable } from "../../spec/errors.ts";
+import { unavailable } from "../../../records/core/service-error.ts";
 import { type HostRecord, type LogLine, type LogQuery, type LogRecord, logLimits } from "../core/records.ts";
 import { Tail } from "../core/tail.ts";
 import { covers, type LogTarget } from "../core/target.ts";

@@ -7,7 +7,7 @@ import {
   streamFromAgent,
   TransportError,
 } from "../../../host/agent-client.ts";
-import { ServiceError, unavailable } from "../../spec/errors.ts";
+import { ServiceError, unavailable } from "../../../records/core/service-error.ts";
 import { type HostRecord, LineSplitter, type LogQuery, parseHostRecord, queryText } from "../core/records.ts";
 
 /** Longer than two heartbeats. */

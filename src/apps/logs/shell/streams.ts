@@ -5,7 +5,7 @@ import { PassThrough, type Readable } from "node:stream";
 import type { Grant } from "../../../api/core/access.ts";
 import { repeat } from "../../../base/repeat.ts";
 import type { AgentHost, PassHolder } from "../../../host/agent-client.ts";
-import { conflict, ServiceError } from "../../spec/errors.ts";
+import { conflict, ServiceError } from "../../../records/core/service-error.ts";
 import { grantKey, isWithinShare, visibleServices } from "../../spec/grant.ts";
 import { ingressUnits } from "../../spec/ingress.ts";
 import { resolveName } from "../../spec/names.ts";

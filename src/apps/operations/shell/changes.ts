@@ -3,7 +3,7 @@ import { Appointment } from "../../../base/appointment.ts";
 import { utf8 } from "../../../base/bytes.ts";
 import { crc32c } from "../../../base/crc32c.ts";
 import type { Clock } from "../../../base/ports.ts";
-import { ServiceError, unavailable } from "../../spec/errors.ts";
+import { ServiceError, unavailable } from "../../../records/core/service-error.ts";
 import { operationLimits } from "../core/records.ts";
 
 /** The longest pause is for conditions that depend on the time. */

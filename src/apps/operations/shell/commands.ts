@@ -1,8 +1,8 @@
 /** Lists, follows and cancels operations on the leader. */
 import type { Grant } from "../../../api/core/access.ts";
-import { ServiceError } from "../../spec/errors.ts";
+import { ServiceError } from "../../../records/core/service-error.ts";
+import { defaultProject } from "../../../trust/core/project-patterns.ts";
 import { forbidden, hasProject } from "../../spec/grant.ts";
-import { defaultProject } from "../../spec/names.ts";
 import {
   type Operation,
   type OperationSummary,

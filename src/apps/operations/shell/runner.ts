@@ -3,9 +3,9 @@ import { AgentError, messageOf } from "../../../base/errors.ts";
 import type { Clock, Logger } from "../../../base/ports.ts";
 import { sleep } from "../../../base/sleep.ts";
 import { type RecordWrite, recordIn, type Versioned } from "../../../records/core/record.ts";
+import { conflict, ServiceError } from "../../../records/core/service-error.ts";
 import { type Registry, recordsPrefix } from "../../../units/core/registry.ts";
 import { remove } from "../../../units/core/registry-writes.ts";
-import { conflict, ServiceError } from "../../spec/errors.ts";
 import {
   expiredOperations,
   type Intent,

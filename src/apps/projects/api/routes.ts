@@ -18,6 +18,7 @@ import {
   view,
 } from "../../../api/openapi/schema.ts";
 import { type RouteGroup, routesWith } from "../../../api/route.ts";
+import { ServiceError } from "../../../records/core/service-error.ts";
 import { operationId } from "../../operations/api/schemas.ts";
 import { liveRelease, releaseList } from "../../releases/api/schemas.ts";
 import { serviceErrors } from "../../services/api/errors.ts";
@@ -34,7 +35,6 @@ import {
 } from "../../services/api/schemas.ts";
 import type { LeaderCommands } from "../../services/shell/leader-commands.ts";
 import { type ReleaseOrigin, releaseOriginSchema } from "../../spec/application.ts";
-import { ServiceError } from "../../spec/errors.ts";
 import { standbyStates } from "../../spec/volumes.ts";
 import type { DeployView, HostLoss, ProjectStatus, ProjectSummary } from "../core/status.ts";
 import type { ProjectCommands } from "../shell/commands.ts";

@@ -2,11 +2,12 @@
  * The services of a drill. They are copies of a project's in a project of their own, so that they find each other under their usual
  * names. Their networks are internal, and they have no routes, ports or jobs. Those with a standby run there, on a copy of its snapshot.
  */
+
+import { conflict } from "../../../records/core/service-error.ts";
 import type { Cluster } from "../../services/core/observe.ts";
 import { runsOnce, statesIn } from "../../services/core/project-commands.ts";
 import type { Version } from "../../services/core/records.ts";
 import { awaitedPortsOf } from "../../services/core/template.ts";
-import { conflict } from "../../spec/errors.ts";
 import { isReplicated, isSystemPath, keepsData, podMountPoint } from "../../spec/mounts.ts";
 import { fullName, localName } from "../../spec/names.ts";
 import { isNamedVolume, readSpec, type ServiceSpec, type VolumeSpec } from "../../spec/spec.ts";

@@ -1,5 +1,6 @@
 /** Runs the drills of core/drill.ts, on request and on a schedule. */
 import { messageOf, unlessAgentError } from "../../../base/errors.ts";
+import { conflict, ServiceError } from "../../../records/core/service-error.ts";
 import { isActive } from "../../operations/core/records.ts";
 import type { RunningOperation } from "../../operations/shell/runner.ts";
 import { hostName } from "../../services/core/observe.ts";
@@ -12,7 +13,6 @@ import type { Controller } from "../../services/shell/controller.ts";
 import type { OperationPorts } from "../../services/shell/deploys.ts";
 import { operationsOn } from "../../services/shell/project-intents.ts";
 import { writeOutcome } from "../../services/shell/write-outcome.ts";
-import { conflict, ServiceError } from "../../spec/errors.ts";
 import { drillProjectOf, filesSecret, projectOf } from "../../spec/names.ts";
 import { drilledVersions, drillVersion } from "../core/drill.ts";
 import { Projects } from "./projects.ts";

@@ -1,4 +1,6 @@
 /** On the leader: removes the projects whose lifetime has ended, and deletes the records that have expired (core/remains.ts). */
+
+import { ServiceError } from "../../../records/core/service-error.ts";
 import { isReliable } from "../../services/core/lifetime.ts";
 import { type Lifetime, projectKey, putProject, storedProject } from "../../services/core/project-record.ts";
 import { tagKey } from "../../services/core/pushed-tags.ts";
@@ -6,7 +8,6 @@ import { recordKeys } from "../../services/core/records.ts";
 import { expiriesIn, projectsIn } from "../../services/core/remains.ts";
 import { type Controller, freesSpace } from "../../services/shell/controller.ts";
 import type { OperationPorts } from "../../services/shell/deploys.ts";
-import { ServiceError } from "../../spec/errors.ts";
 import { Projects } from "./projects.ts";
 
 /** The wall clock may be set meanwhile, and a removal that was refused is tried again. */

@@ -2,6 +2,8 @@
 
 import { SerialQueue } from "../../../base/serial-queue.ts";
 import { sleep } from "../../../base/sleep.ts";
+import { conflict, ServiceError } from "../../../records/core/service-error.ts";
+import { defaultProject } from "../../../trust/core/project-patterns.ts";
 import { isGone } from "../../../units/core/host-state.ts";
 import type { RunningOperation } from "../../operations/shell/runner.ts";
 import {
@@ -59,10 +61,9 @@ import { type Controller, freesSpace } from "../../services/shell/controller.ts"
 import { DeployContents } from "../../services/shell/deploy-contents.ts";
 import type { OperationPorts } from "../../services/shell/deploys.ts";
 import { writeOutcome } from "../../services/shell/write-outcome.ts";
-import { conflict, ServiceError } from "../../spec/errors.ts";
 import { savedPathOf } from "../../spec/image-data.ts";
 import { ingressFlagOfSecret } from "../../spec/ingress.ts";
-import { defaultProject, projectOf } from "../../spec/names.ts";
+import { projectOf } from "../../spec/names.ts";
 import { secretNamesOf } from "../../spec/spec.ts";
 import { volumeId } from "../../spec/volumes.ts";
 

@@ -1,6 +1,8 @@
 /** The commands on a whole project. Each checks its whole plan, and stores an operation that procedures.ts finishes. */
 
 import type { Grant } from "../../../api/core/access.ts";
+import { conflict, ServiceError } from "../../../records/core/service-error.ts";
+import { defaultProject } from "../../../trust/core/project-patterns.ts";
 import { nextNumber, withFailure, withRelease } from "../../releases/core/release.ts";
 import {
   beforeLastDeploy,
@@ -70,9 +72,8 @@ import { awaitRecords, beginRollout, operationsOn } from "../../services/shell/p
 import { assertSecretsKept, currentSecrets } from "../../services/shell/secret-rollouts.ts";
 import { writeOutcome } from "../../services/shell/write-outcome.ts";
 import type { ReleaseOrigin } from "../../spec/application.ts";
-import { conflict, ServiceError } from "../../spec/errors.ts";
 import { assertDeletesData, assertProject, hasProject, projectOfSecret } from "../../spec/grant.ts";
-import { defaultProject, projectOf } from "../../spec/names.ts";
+import { projectOf } from "../../spec/names.ts";
 import { volumeId } from "../../spec/volumes.ts";
 import { hostLossOf, type Surveyed } from "../core/host-loss.ts";
 import {

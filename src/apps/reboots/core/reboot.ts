@@ -1,6 +1,7 @@
 /** Rebooting hosts one at a time: the records, and what each step waits for. See docs/reference/reboots.md. */
 import type { RecordKey } from "../../../records/core/record.ts";
 import { quorumText, type ServerFacts } from "../../../server/core/quorum.ts";
+import { rebootFeature } from "../../../status/core/drain.ts";
 import { isReporting } from "../../../units/core/host-state.ts";
 import type { Operation } from "../../operations/core/records.ts";
 import { replicasOn, summaryOf } from "../../services/core/describe.ts";
@@ -8,7 +9,6 @@ import { memberObstacle, moveObstacle, quorumObstacleOn } from "../../services/c
 import { type Cluster, eligibleHosts, hostName, replicasOf } from "../../services/core/observe.ts";
 import { keepsData } from "../../spec/mounts.ts";
 import { projectOf } from "../../spec/names.ts";
-import { rebootFeature } from "../../spec/replica-unit.ts";
 import type { ServiceSpec } from "../../spec/spec.ts";
 
 export const stepMs: number = 15 * 60_000;

@@ -4,11 +4,11 @@ import { hex } from "../../../base/ids.ts";
 import { Commands } from "../../../host/command/commands.ts";
 import { lossObstacle, quorumText } from "../../../server/core/quorum.ts";
 import { serversOf } from "../../../trust/security.ts";
-import type { AppsContext } from "../../runtime/open.ts";
+import type { RebootContext } from "../context.ts";
 import { OwnReboot, type OwnRebootModules } from "../shell/own-reboot.ts";
 import { packageWork } from "./package-work.ts";
 
-export function openOwnReboot(context: AppsContext, turn: OwnRebootModules["turn"]): OwnReboot {
+export function openOwnReboot(context: RebootContext, turn: OwnRebootModules["turn"]): OwnReboot {
   const { config, server, units, scope, clock, logger } = context;
   const commands = new Commands();
   return new OwnReboot({

@@ -3,10 +3,10 @@ import { AgentError } from "../../../base/errors.ts";
 import { Instant } from "../../../base/ids.ts";
 import type { Clock } from "../../../base/ports.ts";
 import { quorumStatus, type ServerFacts } from "../../../server/core/quorum.ts";
+import type { HostDrain } from "../../../status/core/drain.ts";
 import type { AgentStatus, HostStatus, StatusSource } from "../../../status/document.ts";
 import type { Registry } from "../../../units/core/registry.ts";
 import { rebootingHost } from "../../services/core/maintenance.ts";
-import type { HostDrain } from "../../spec/drain.ts";
 
 type Drains = Readonly<Record<string, HostDrain>>;
 

@@ -2,6 +2,9 @@
 import { sleep } from "../../../base/sleep.ts";
 import { TaskLoop } from "../../../base/task-loop.ts";
 import { recordIn } from "../../../records/core/record.ts";
+import { conflict, ServiceError } from "../../../records/core/service-error.ts";
+import type { HostDrain } from "../../../status/core/drain.ts";
+import { rebootRequiredFeature } from "../../../status/core/drain.ts";
 import { isReporting } from "../../../units/core/host-state.ts";
 import { registryKeys } from "../../../units/core/registry.ts";
 import { put } from "../../../units/core/registry-writes.ts";
@@ -14,9 +17,6 @@ import { hostName } from "../../services/core/observe.ts";
 import type { Write } from "../../services/core/writes.ts";
 import type { Controller } from "../../services/shell/controller.ts";
 import type { LeaderAccessModules } from "../../services/shell/leader-access.ts";
-import type { HostDrain } from "../../spec/drain.ts";
-import { conflict, ServiceError } from "../../spec/errors.ts";
-import { rebootRequiredFeature } from "../../spec/replica-unit.ts";
 import {
   drainObstacle,
   emptiedOn,

@@ -1,5 +1,5 @@
 /** `--images-from`: a promotion ships every build that the other project runs, or nothing. */
-import { conflict } from "../../spec/errors.ts";
+import { conflict } from "../../../records/core/service-error.ts";
 import type { ImagePin } from "../../spec/image.ts";
 import { keepsData } from "../../spec/mounts.ts";
 import { localName } from "../../spec/names.ts";

@@ -1,5 +1,5 @@
 /** Decides how a project returns to an earlier release. */
-import { conflict } from "../../spec/errors.ts";
+import { conflict } from "../../../records/core/service-error.ts";
 import type { ServiceSpec } from "../../spec/spec.ts";
 import { findRelease, lastFailure, liveNumber, type Release, type ReleaseHistory } from "./release.ts";
 

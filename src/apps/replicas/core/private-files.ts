@@ -7,8 +7,9 @@
  *     its command, annotations and shares      the script that starts podman
  *     Environment= lines                       a file for EnvironmentFile=
  */
+
+import { ServiceError } from "../../../records/core/service-error.ts";
 import { hashOfUnitText } from "../../../units/core/unit-file.ts";
-import { ServiceError } from "../../spec/errors.ts";
 import { projectOf } from "../../spec/names.ts";
 import type { ContainerSpec } from "../../spec/spec.ts";
 import { type ReplicaUnit, storePathOf } from "./unit.ts";

@@ -5,7 +5,7 @@ import { basename, dirname } from "node:path";
 import { getSystemErrorMessage } from "node:util";
 import { ConcurrencyLimit } from "../../../base/concurrency-limit.ts";
 import { lazy } from "../../../base/lazy.ts";
-import { unavailable } from "../../spec/errors.ts";
+import { unavailable } from "../../../records/core/service-error.ts";
 
 export interface SubvolumeInfo {
   readonly id: bigint;

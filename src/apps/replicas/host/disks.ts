@@ -11,7 +11,7 @@ import { jsonOrNull } from "../../../base/json.ts";
 import { SerialQueue } from "../../../base/serial-queue.ts";
 import { replaceFile } from "../../../host/replace-file.ts";
 import { syncDirectory } from "../../../host/sync-directory.ts";
-import { conflict } from "../../spec/errors.ts";
+import { conflict } from "../../../records/core/service-error.ts";
 import {
   absentDisks,
   type DiskFacts,

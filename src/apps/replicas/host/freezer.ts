@@ -17,7 +17,7 @@ import { Instant } from "../../../base/ids.ts";
 import type { Clock, Timer } from "../../../base/ports.ts";
 import { sleep } from "../../../base/sleep.ts";
 import { readOrEmpty } from "../../../host/read-file.ts";
-import { unavailable } from "../../spec/errors.ts";
+import { unavailable } from "../../../records/core/service-error.ts";
 import { leaseFiles, leaseUnits, watchdogScript, watchdogUnitOf } from "../core/lease-units.ts";
 import type { ProjectFreezer } from "./freezer-port.ts";
 import { makeReachable } from "./run-parent.ts";

@@ -1,9 +1,9 @@
 /** Without a device cgroup, a device file in an image opens that device of the host, such as its disk. */
 
 import { join } from "node:path";
+import { defaultProject } from "../../../trust/core/project-patterns.ts";
 import { projectOfImage } from "../../spec/grant.ts";
 import { mountPoints } from "../../spec/image-data.ts";
-import { defaultProject } from "../../spec/names.ts";
 import { hasOwnCgroup } from "../core/podman-command.ts";
 import type { ReplicaUnit } from "../core/unit.ts";
 import { directoryInRoot, withImageRoot } from "./image-files.ts";

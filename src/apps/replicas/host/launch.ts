@@ -8,7 +8,7 @@
  */
 
 import { utf8 } from "../../../base/bytes.ts";
-import { unavailable } from "../../spec/errors.ts";
+import { unavailable } from "../../../records/core/service-error.ts";
 import { hasMembership } from "../../spec/membership.ts";
 import { valuesSecret } from "../../spec/names.ts";
 import { isSameSlot } from "../core/image-data.ts";

@@ -1,8 +1,8 @@
 /** The replicas of this host and their volumes, as other subsystems see them. It outlasts a driver that is lost and opened again. */
 
 import { lazy } from "../../../base/lazy.ts";
+import { unavailable } from "../../../records/core/service-error.ts";
 import type { FoundUnit } from "../../../units/core/driver.ts";
-import { unavailable } from "../../spec/errors.ts";
 import { isSameName, nameOfMount, type VolumeName, volumesDirectory } from "../../spec/volumes.ts";
 import type { ImageData } from "../core/image-data.ts";
 import type { ReplicaUnit } from "../core/unit.ts";

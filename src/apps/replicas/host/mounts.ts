@@ -3,7 +3,7 @@ import { existsSync, statSync } from "node:fs";
 import { chmod, chown, mkdir } from "node:fs/promises";
 import { dirname } from "node:path";
 import { syncPath } from "../../../host/sync-directory.ts";
-import { unavailable } from "../../spec/errors.ts";
+import { unavailable } from "../../../records/core/service-error.ts";
 import { isNamedLikeFile } from "../../spec/imported-paths.ts";
 import { podMountPoint } from "../../spec/mounts.ts";
 import { isNamedVolume, type VolumeSpec } from "../../spec/spec.ts";

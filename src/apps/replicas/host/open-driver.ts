@@ -2,7 +2,7 @@
 import { createHash } from "node:crypto";
 import { resolve } from "node:path";
 import type { Clock, Logger } from "../../../base/ports.ts";
-import type { AgentConfig } from "../../../config/config.ts";
+import type { AgentSettings } from "../../../context/settings.ts";
 import { probeEmbedded } from "../../../supervisor/host/probe.ts";
 import type { UnitDriver } from "../../../units/core/driver.ts";
 import {
@@ -18,7 +18,7 @@ export type DriverProbe =
   | { readonly driver: UnitDriver }
   | { readonly driver: null; readonly reason: string; readonly mayCome?: true };
 
-type DriverConfig = Pick<AgentConfig, "units" | "unitDriver" | "dataDir" | "agentTtlMs"> & {
+type DriverConfig = Pick<AgentSettings, "units" | "unitDriver" | "dataDir" | "agentTtlMs"> & {
   readonly machineId: string;
 };
 
@@ -48,11 +48,11 @@ export async function openUnitDriver(
  * Whether the units are about to stop along with this agent. The embedded supervisor's units end with process 1 of their container, but
  * those of the host's systemd outlive any container.
  */
-export async function unitsStopWithAgent(config: Pick<AgentConfig, "unitDriver">): Promise<boolean> {
+export async function unitsStopWithAgent(config: Pick<AgentSettings, "unitDriver">): Promise<boolean> {
   return (process.pid === 1 && !(await usesSystemd(config))) || isHostStopping();
 }
 
-export async function usesSystemd({ unitDriver }: Pick<AgentConfig, "unitDriver">): Promise<boolean> {
+export async function usesSystemd({ unitDriver }: Pick<AgentSettings, "unitDriver">): Promise<boolean> {
   return unitDriver === "auto" ? isSystemdHost() : unitDriver === "systemd";
 }
 

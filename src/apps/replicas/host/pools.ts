@@ -23,7 +23,7 @@ import type { Commands } from "../../../host/command/commands.ts";
 import { assertSpace } from "../../../host/disk-reserve.ts";
 import { readOrEmpty } from "../../../host/read-file.ts";
 import { syncDirectory, syncPath } from "../../../host/sync-directory.ts";
-import { conflict, unavailable } from "../../spec/errors.ts";
+import { conflict, unavailable } from "../../../records/core/service-error.ts";
 import { projectOf } from "../../spec/names.ts";
 import { parsePooledPath, poolsPath, subvolumePath } from "../core/pool-layout.ts";
 import { isDirectoryName } from "../core/volume-layout.ts";

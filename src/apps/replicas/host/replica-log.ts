@@ -2,7 +2,7 @@
 import { appendFile } from "node:fs/promises";
 import { join } from "node:path";
 import { messageOf } from "../../../base/errors.ts";
-import { ServiceError } from "../../spec/errors.ts";
+import { ServiceError } from "../../../records/core/service-error.ts";
 import { explained, logHint } from "../core/causes.ts";
 import { embeddedLogDirectory } from "./open-driver.ts";
 import type { Failure, ReplicaHost } from "./replica-host.ts";

@@ -5,7 +5,7 @@ import { chmod, chown, mkdir, readFile, rename, rm, statfs, writeFile } from "no
 import { dirname, join } from "node:path";
 import { messageOf } from "../../../base/errors.ts";
 import { readOrEmpty } from "../../../host/read-file.ts";
-import { ServiceError, unavailable } from "../../spec/errors.ts";
+import { ServiceError, unavailable } from "../../../records/core/service-error.ts";
 import { valuesSecret } from "../../spec/names.ts";
 import type { SecretUse } from "../../spec/spec.ts";
 import { hostTmpfsMounts, isInSecretsDirectory, separateSecretsPath } from "../core/podman-command.ts";

@@ -20,7 +20,7 @@ import { Commands } from "../../../host/command/commands.ts";
 import { guardSpace } from "../../../host/disk-reserve.ts";
 import { replaceFile } from "../../../host/replace-file.ts";
 import { syncDirectory } from "../../../host/sync-directory.ts";
-import { conflict, ServiceError } from "../../spec/errors.ts";
+import { conflict, ServiceError } from "../../../records/core/service-error.ts";
 import { projectOf } from "../../spec/names.ts";
 import { type Volume, type VolumeName, volumeId } from "../../spec/volumes.ts";
 import { parsePooledPath, pooledPath, subvolumeFor } from "../core/pool-layout.ts";

@@ -1,7 +1,7 @@
 /** Names, limits and JSON bodies of secrets. */
 
+import { ServiceError } from "../../../records/core/service-error.ts";
 import type { ServiceChange } from "../../services/core/views.ts";
-import { ServiceError } from "../../spec/errors.ts";
 
 export const secretLimits = { valueBytes: 64 * 1024, secrets: 1000 } as const;
 

@@ -1,12 +1,12 @@
 /** Gives a host the secrets of a replica that is assigned to it. */
 import { utf8 } from "../../../base/bytes.ts";
+import { ServiceError } from "../../../records/core/service-error.ts";
 import { readRecord } from "../../../records/update.ts";
 import type { KvClient } from "../../../store/kv.ts";
 import { UnitStore } from "../../../units/shell/unit-store.ts";
 import { recordKeys, storeKey, type Version } from "../../services/core/records.ts";
 import { noCipher, openedVersion } from "../../services/core/sealed-values.ts";
 import type { ValuesKey } from "../../services/shell/controller.ts";
-import { ServiceError } from "../../spec/errors.ts";
 import { filesSecret, valuesSecret } from "../../spec/names.ts";
 import { privateValuesOf } from "../../spec/private-values.ts";
 import { secretsOf, settingsOf } from "../../spec/replica-unit.ts";

@@ -1,7 +1,7 @@
 /** The HTTP form of the errors of services, logs and secrets. */
 import type { FastifyReply } from "fastify";
 import { replyWithError } from "../../../api/argosy-errors.ts";
-import { ServiceError, statusOfServiceError } from "../../spec/errors.ts";
+import { ServiceError, statusOfServiceError } from "../../../records/core/service-error.ts";
 
 /** For a route group. */
 export const serviceErrors = {

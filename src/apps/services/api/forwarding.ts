@@ -3,7 +3,7 @@ import { admins } from "../../../api/core/access.ts";
 import { undescribed } from "../../../api/openapi/schema.ts";
 import { routesWith } from "../../../api/route.ts";
 import { withCurrentNames } from "../../../previous-release/forwarded-commands.ts";
-import { ServiceError } from "../../spec/errors.ts";
+import { ServiceError } from "../../../records/core/service-error.ts";
 import {
   commandOf,
   type ForwardedCall,

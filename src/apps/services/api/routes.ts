@@ -25,9 +25,9 @@ import {
   where,
 } from "../../../api/openapi/schema.ts";
 import { type RouteGroup, routesWith } from "../../../api/route.ts";
+import { ServiceError } from "../../../records/core/service-error.ts";
 import { cursor, waitOf, waitQuery, wholeNumber } from "../../operations/api/schemas.ts";
 import { type Application, applicationSchema, fileLimits } from "../../spec/application.ts";
-import { ServiceError } from "../../spec/errors.ts";
 import { specWithHiddenValues } from "../../spec/hidden-values.ts";
 import { serviceLimits } from "../../spec/spec.ts";
 import type { ServiceStatus } from "../core/views.ts";

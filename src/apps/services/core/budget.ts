@@ -1,8 +1,8 @@
 /** Keeps the projects of a grant within its budget. A command that adds nothing is allowed, so a grant that is past it can get back. */
 import type { Budget, Grant } from "../../../api/core/access.ts";
 import { binarySizeText } from "../../../base/size-text.ts";
+import { ServiceError } from "../../../records/core/service-error.ts";
 import type { Registry } from "../../../units/core/registry.ts";
-import { ServiceError } from "../../spec/errors.ts";
 import { amountTexts, hasProject, projectOfRepository } from "../../spec/grant.ts";
 import { projectOf } from "../../spec/names.ts";
 import type { ServiceSpec } from "../../spec/spec.ts";

@@ -6,6 +6,7 @@ import { invalid } from "./guards.ts";
 import type { ImageRequest } from "./image-choice.ts";
 import { type Cluster, eligibleHosts } from "./observe.ts";
 import type { Version } from "./records.ts";
+import { idsMax } from "./slots/controller.ts";
 import { fits } from "./slots/placement.ts";
 
 export interface BuildChoice {
@@ -15,8 +16,6 @@ export interface BuildChoice {
   readonly warnings: readonly string[];
 }
 
-/** Further hosts find the image by its name. */
-const idsMax = 64;
 const namedHostsMax = 5;
 
 /** The machines whose builds count. Replicas with data stay where they are. */
@@ -29,14 +28,6 @@ export function machinesFor(version: Version, cluster: Cluster): string[] {
   if (eligible.length > 0) return eligible;
   // The replicas start once one of these is available again, for example after a drain.
   return [...cluster.table.machines.keys()].filter((id) => fits(spec, id, cluster));
-}
-
-/** The machines that lacked the version's image at its deploy, if only the hosts' own podman has it. */
-export function hostsWithoutBuild({ image, builds }: Version, { table }: Cluster): string[] {
-  if (image || !builds) return [];
-  return [...table.machines.keys()]
-    .filter((id) => !builds.some(({ ids }) => Object.hasOwn(ids, id)))
-    .slice(0, idsMax);
 }
 
 /** Takes the newest build of each architecture. Throws `services.invalid` if the replicas need hosts that have another. */

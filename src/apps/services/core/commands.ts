@@ -1,8 +1,8 @@
 /** Decides what scale, rollback and remove change. */
 
+import { conflict, ServiceError } from "../../../records/core/service-error.ts";
 import { isGone } from "../../../units/core/host-state.ts";
 import { diffOf, secretChanges } from "../../spec/diff.ts";
-import { conflict, ServiceError } from "../../spec/errors.ts";
 import { type ImagePin, shortDigest } from "../../spec/image.ts";
 import { type ServiceSpec, serviceLimits } from "../../spec/spec.ts";
 import type { Catalog } from "./catalog.ts";

@@ -1,8 +1,8 @@
 /** States the project that a deploy wants: a version for each of its specs. project-plan.ts decides how to get there. */
 
+import { conflict } from "../../../records/core/service-error.ts";
 import { releasedPin } from "../../releases/core/images.ts";
 import { diffOf, haveSameReplicas, identityOf, secretChanges } from "../../spec/diff.ts";
-import { conflict } from "../../spec/errors.ts";
 import { restrictionChanges, restrictionsOf } from "../../spec/grant.ts";
 import type { PullPolicy } from "../../spec/image.ts";
 import { fullName, projectOf } from "../../spec/names.ts";

@@ -1,5 +1,5 @@
 /** The check of a deploy on a cluster whose store is an external etcd. */
-import { invalid } from "../../spec/errors.ts";
+import { invalid } from "../../../records/core/service-error.ts";
 import { externalEtcdProblem } from "../../spec/external-etcd.ts";
 import type { PullPolicy } from "../../spec/image.ts";
 import type { ServiceSpec } from "../../spec/spec.ts";

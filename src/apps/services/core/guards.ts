@@ -1,5 +1,5 @@
+import { conflict, ServiceError } from "../../../records/core/service-error.ts";
 import { featureObstacle } from "../../../units/core/reservations.ts";
-import { conflict, ServiceError } from "../../spec/errors.ts";
 import { keepsData } from "../../spec/mounts.ts";
 import type { ServiceSpec } from "../../spec/spec.ts";
 import { type Cluster, eligibleHosts, hostName, obstaclesText, replicasOf } from "./observe.ts";

@@ -1,6 +1,7 @@
 /** A deploy that forgets an override or an env file would silently change the settings of a project, so its record lists the files. */
+
+import { conflict } from "../../../records/core/service-error.ts";
 import { type Application, type InputFile, inputFilesMax } from "../../spec/application.ts";
-import { conflict } from "../../spec/errors.ts";
 
 /** The name matches in another checkout, and the path matches a file outside the checkout. */
 export function lacking(recorded: readonly InputFile[], given: readonly InputFile[]): InputFile[] {

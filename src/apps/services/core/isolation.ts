@@ -6,8 +6,10 @@
  *    network, so that they keep their connections while the other services become isolated.
  * 3. A rollback to such a version does not open a service again.
  */
+
+import { defaultProject } from "../../../trust/core/project-patterns.ts";
 import { serviceDomain } from "../../spec/endpoints.ts";
-import { defaultProject, projectOf } from "../../spec/names.ts";
+import { projectOf } from "../../spec/names.ts";
 import type { ServiceSpec } from "../../spec/spec.ts";
 import type { Catalog } from "./catalog.ts";
 import type { Cluster } from "./observe.ts";

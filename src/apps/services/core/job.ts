@@ -7,10 +7,10 @@
 
 import { backoffMs } from "../../../base/backoff.ts";
 import { shortDurationText } from "../../../base/duration.ts";
+import { conflict } from "../../../records/core/service-error.ts";
 import { parseCalendar } from "../../../supervisor/core/directives/calendar.ts";
 import { nextElapse } from "../../../supervisor/core/directives/calendar-next.ts";
 import { TimeZone } from "../../../supervisor/core/directives/time-zone.ts";
-import { conflict } from "../../spec/errors.ts";
 import { defaultRollout, type ServiceSpec, serviceLimits } from "../../spec/spec.ts";
 import { copyOfWrites } from "./job-copy.ts";
 import { avoidHost, isCrashing } from "./moves.ts";

@@ -1,7 +1,7 @@
 /** The notes that earlier deploys of a project have shown (docs/internals/format-services.md). */
 import { type RecordKey, type RecordWrite, recordIn } from "../../../records/core/record.ts";
+import { defaultProject } from "../../../trust/core/project-patterns.ts";
 import type { Application } from "../../spec/application.ts";
-import { defaultProject } from "../../spec/names.ts";
 import { noteId, noteIdsMax, orphansNote, standingWarning } from "../../spec/notes.ts";
 import type { Catalog } from "./catalog.ts";
 import type { ServiceChange } from "./views.ts";

@@ -1,7 +1,7 @@
 /** Decides whether the routes that a deploy has read from proxy labels are used. */
 
+import { conflict } from "../../../records/core/service-error.ts";
 import type { Application } from "../../spec/application.ts";
-import { conflict } from "../../spec/errors.ts";
 import { externalEtcdProblem } from "../../spec/external-etcd.ts";
 import { ingressSettingsIn } from "../../spec/ingress.ts";
 import { fullName, localName } from "../../spec/names.ts";

@@ -1,9 +1,9 @@
 /** The lifetime of a project: `agent deploy --lifetime`. */
 import { shortDurationText } from "../../../base/duration.ts";
+import { conflict, ServiceError } from "../../../records/core/service-error.ts";
+import { defaultProject } from "../../../trust/core/project-patterns.ts";
 import type { Application } from "../../spec/application.ts";
-import { conflict, ServiceError } from "../../spec/errors.ts";
 import { forbidden } from "../../spec/grant.ts";
-import { defaultProject } from "../../spec/names.ts";
 import { assertUnprotected } from "./confinement.ts";
 import type { Cluster } from "./observe.ts";
 import { type Lifetime, storedProject } from "./project-record.ts";

@@ -6,10 +6,10 @@ import {
   quorumText,
   type ServerFacts,
 } from "../../../server/core/quorum.ts";
+import type { HostDrain } from "../../../status/core/drain.ts";
 import { isReporting } from "../../../units/core/host-state.ts";
 import type { Registry } from "../../../units/core/registry.ts";
 import { isActive, type Operation, operationKey, operationsIn } from "../../operations/core/records.ts";
-import type { HostDrain } from "../../spec/drain.ts";
 import { projectOf } from "../../spec/names.ts";
 import { isRunning } from "../../spec/volumes.ts";
 import { replicasOn } from "./describe.ts";

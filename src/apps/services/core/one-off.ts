@@ -2,8 +2,9 @@
  * One-off replicas, for `agent service run`. Each is a unit of its service that gets no traffic and counts towards nothing. Its main
  * process only waits, and the session runs the command in it. Its host ends it with the session, and the controller then removes it.
  */
+
+import { conflict } from "../../../records/core/service-error.ts";
 import type { UnitOption } from "../../../units/core/unit-file.ts";
-import { conflict } from "../../spec/errors.ts";
 import { sharesVolume, sharingOf, writtenPathsOf } from "../../spec/mounts.ts";
 import { isNamedVolume, type ServiceSpec, type VolumeSpec } from "../../spec/spec.ts";
 import { isRunning, nameOfMount, volumeId } from "../../spec/volumes.ts";
@@ -13,8 +14,8 @@ import type { Plan } from "./plan.ts";
 import { isInProgress, type Version, withReplicas } from "./records.ts";
 import { isOnHeldHost } from "./slots/controller.ts";
 import { conflictsOf } from "./slots/handover.ts";
-import { assertOneHost } from "./slots/refusals.ts";
-import { isStatedInVersion } from "./slots/sharing.ts";
+import { assertOneHost } from "./slots/one-host.ts";
+import { isStatedInVersion } from "./slots/placement.ts";
 import { type Position, trialUnit } from "./template.ts";
 
 export interface OneOffRequest {

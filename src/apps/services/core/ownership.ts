@@ -1,8 +1,9 @@
 /** Which services and volumes of a project come from the files of a deploy. */
 
+import { defaultProject } from "../../../trust/core/project-patterns.ts";
 import type { Application } from "../../spec/application.ts";
 import { keepsData } from "../../spec/mounts.ts";
-import { defaultProject, fullName, localName } from "../../spec/names.ts";
+import { fullName, localName } from "../../spec/names.ts";
 import type { ServiceSpec } from "../../spec/spec.ts";
 import type { Catalog } from "./catalog.ts";
 import { storedProject } from "./project-record.ts";

@@ -1,17 +1,11 @@
 /** Chooses the project of a deploy, and keeps it from replacing the services of another application. */
 
 import { formats } from "../../../base/format.ts";
+import { conflict } from "../../../records/core/service-error.ts";
+import { defaultProject, isProjectName } from "../../../trust/core/project-patterns.ts";
 import type { Application } from "../../spec/application.ts";
-import { conflict } from "../../spec/errors.ts";
 import { keepsData } from "../../spec/mounts.ts";
-import {
-  composeNameOf,
-  defaultProject,
-  fullName,
-  isProjectName,
-  localName,
-  projectOf,
-} from "../../spec/names.ts";
+import { composeNameOf, fullName, localName, projectOf } from "../../spec/names.ts";
 import { isNamedVolume, type ServiceSpec } from "../../spec/spec.ts";
 import type { Catalog } from "./catalog.ts";
 import { lacking } from "./inputs.ts";

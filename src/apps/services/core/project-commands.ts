@@ -1,10 +1,11 @@
 /** States the project that `agent project stop`, `start`, `rollback` and `remove` want. project-plan.ts decides how to get there. */
 
+import { conflict, ServiceError } from "../../../records/core/service-error.ts";
+import { defaultProject } from "../../../trust/core/project-patterns.ts";
 import { isGone } from "../../../units/core/host-state.ts";
 import type { Undo, WayBack } from "../../releases/core/rollback.ts";
 import { diffOf, secretChanges } from "../../spec/diff.ts";
-import { conflict, ServiceError } from "../../spec/errors.ts";
-import { defaultProject, projectOf } from "../../spec/names.ts";
+import { projectOf } from "../../spec/names.ts";
 import { isHostPath, volumeId } from "../../spec/volumes.ts";
 import type { Catalog } from "./catalog.ts";
 import { decideCancel, deployedSpec } from "./commands.ts";

@@ -1,8 +1,9 @@
 /** The records of the operations on a project, and how a new command treats those that still run. */
+
+import { conflict } from "../../../records/core/service-error.ts";
 import { type Operation, operationTitle } from "../../operations/core/records.ts";
 import { liveNumber, withLive, withRollback } from "../../releases/core/release.ts";
 import type { Undo } from "../../releases/core/rollback.ts";
-import { conflict } from "../../spec/errors.ts";
 import type { Catalog } from "./catalog.ts";
 import { type DeployRecord, deploysMax, type ProjectRecord, type Source } from "./project-record.ts";
 import { hasFailed, isInProgress, type ServiceState, type Target } from "./records.ts";

@@ -3,11 +3,11 @@
  * them together, compares their directories (slots/compare.ts), and returns the edits. The rollout itself is rollout.ts.
  */
 
+import { conflict } from "../../../records/core/service-error.ts";
 import { type PlanItem, planOf, type Transition } from "../../releases/core/plan.ts";
 import { diffOf } from "../../spec/diff.ts";
-import { conflict } from "../../spec/errors.ts";
 import { projectOf } from "../../spec/names.ts";
-import { type ServiceSpec, serviceLimits } from "../../spec/spec.ts";
+import type { ServiceSpec } from "../../spec/spec.ts";
 import { assertWithinBudget } from "./budget.ts";
 import { type ClaimTable, claimTableOf } from "./claim-table.ts";
 import { assertHostsFree, assertNetworksFree, assertPortsFree, assertRoutesFree } from "./claims.ts";
@@ -26,7 +26,7 @@ import {
 import { withOwnNames } from "./isolation.ts";
 import { noMoves } from "./moves.ts";
 import type { Cluster } from "./observe.ts";
-import { isRecorded, storedProject } from "./project-record.ts";
+import { keptVersions } from "./project-record.ts";
 import {
   isInProgress,
   type Provenance,
@@ -471,18 +471,6 @@ export function newRollout({ catalog, wallMs }: Cluster, peers: readonly string[
     startedAt: wallMs,
     failure: null,
   };
-}
-
-export function keptVersions(state: ServiceState, added: Version, { catalog }: Cluster): number[] {
-  const { name, versions, stable, previous, target } = state;
-  const shared = [added.unitsOf, ...versions.map((each) => catalog.version(name, each)?.unitsOf)];
-  const needed = [stable?.version, previous, target.version, ...shared];
-  const spare =
-    versions.length < serviceLimits.versions ? [] : versions.filter((each) => !needed.includes(each));
-  const record = storedProject(projectOf(name), catalog);
-  const isUnrecorded = (version: Version | undefined): boolean => !version || !isRecorded(version, record);
-  const dropped = spare.find((each) => isUnrecorded(catalog.version(name, each))) ?? spare[0];
-  return [...versions.filter((each) => each !== dropped), added.version];
 }
 
 function firstState(name: string, target: Target, rollout: Rollout): ServiceState {

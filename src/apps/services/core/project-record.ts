@@ -6,8 +6,11 @@ import { remove } from "../../../units/core/registry-writes.ts";
 import { type ReleaseHistory, withValidReleases } from "../../releases/core/release.ts";
 import type { Undo, UndoableDeploy } from "../../releases/core/rollback.ts";
 import type { InputFile } from "../../spec/application.ts";
+import { projectOf } from "../../spec/names.ts";
+import { serviceLimits } from "../../spec/spec.ts";
 import type { Catalog } from "./catalog.ts";
 import { forgetNotes } from "./known-notes.ts";
+import type { Cluster } from "./observe.ts";
 import {
   isVersion,
   type Provenance,
@@ -176,4 +179,16 @@ export function undoOf(
       ? { name, ...(isUpdated && { version }), ...(isScaled && { replicas }) }
       : [];
   });
+}
+
+export function keptVersions(state: ServiceState, added: Version, { catalog }: Cluster): number[] {
+  const { name, versions, stable, previous, target } = state;
+  const shared = [added.unitsOf, ...versions.map((each) => catalog.version(name, each)?.unitsOf)];
+  const needed = [stable?.version, previous, target.version, ...shared];
+  const spare =
+    versions.length < serviceLimits.versions ? [] : versions.filter((each) => !needed.includes(each));
+  const record = storedProject(projectOf(name), catalog);
+  const isUnrecorded = (version: Version | undefined): boolean => !version || !isRecorded(version, record);
+  const dropped = spare.find((each) => isUnrecorded(catalog.version(name, each))) ?? spare[0];
+  return [...versions.filter((each) => each !== dropped), added.version];
 }

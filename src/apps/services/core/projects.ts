@@ -1,9 +1,10 @@
 /** Turns the services of a file into those of a project: their names, networks and ports. */
 import { utf8 } from "../../../base/bytes.ts";
 import { crc32c } from "../../../base/crc32c.ts";
+import { defaultProject } from "../../../trust/core/project-patterns.ts";
 import type { Application } from "../../spec/application.ts";
 import { withDependencies } from "../../spec/application.ts";
-import { defaultProject, fullName, localName, projectOf } from "../../spec/names.ts";
+import { fullName, localName, projectOf } from "../../spec/names.ts";
 import type { PublishedPort, ServiceSpec } from "../../spec/spec.ts";
 import type { Catalog } from "./catalog.ts";
 import { claimTableOf } from "./claim-table.ts";

@@ -1,11 +1,12 @@
 /** Applies apps/releases/core/promotion.ts to the stored services, and checks the result of a promotion's plan. */
 import type { Grant } from "../../../api/core/access.ts";
+import { conflict } from "../../../records/core/service-error.ts";
+import { defaultProject } from "../../../trust/core/project-patterns.ts";
 import { assertNoBuildMissing, promotedPins } from "../../releases/core/promotion.ts";
 import { type Application, withDependencies } from "../../spec/application.ts";
-import { conflict } from "../../spec/errors.ts";
 import { assertProject, projectOfImage } from "../../spec/grant.ts";
 import { buildsKey, familiarName, type ImagePin } from "../../spec/image.ts";
-import { defaultProject, fullName, localName, projectOf } from "../../spec/names.ts";
+import { fullName, localName, projectOf } from "../../spec/names.ts";
 import type { ServiceSpec } from "../../spec/spec.ts";
 import type { Catalog } from "./catalog.ts";
 import { isInProgress, type Version } from "./records.ts";

@@ -4,7 +4,7 @@ import { isBlock } from "../../spec/proxy-labels.ts";
 import { isProtected, type Protection, protectionOf, type Route, routeId } from "../../spec/route.ts";
 import { secretNamesOf } from "../../spec/spec.ts";
 import type { Plan } from "./plan.ts";
-import { keptVersions } from "./project-plan.ts";
+import { keptVersions } from "./project-record.ts";
 import { unitVersionOf, type Version } from "./records.ts";
 import { otherVersions } from "./routes.ts";
 

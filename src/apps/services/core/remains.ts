@@ -3,10 +3,11 @@
  * in use again.
  */
 import type { RecordKey } from "../../../records/core/record.ts";
+import { defaultProject } from "../../../trust/core/project-patterns.ts";
 import { heldPrefix } from "../../../units/core/held-reservations.ts";
 import { projectOfRepository } from "../../spec/grant.ts";
 import { parseImage, pushedName, pushedRepository } from "../../spec/image.ts";
-import { defaultProject, localName, projectOf } from "../../spec/names.ts";
+import { localName, projectOf } from "../../spec/names.ts";
 import { projectOfStandbyOwner } from "../../spec/standby.ts";
 import type { Catalog } from "./catalog.ts";
 import { prunedVersions } from "./project-record.ts";

@@ -5,8 +5,9 @@
  * 1. A member that may be serving stops only while all others are stable.
  * 2. A forced rollout records the members that are down, and does not wait for those. The others still stop in turn.
  */
+
+import { conflict } from "../../../records/core/service-error.ts";
 import { isGone } from "../../../units/core/host-state.ts";
-import { conflict } from "../../spec/errors.ts";
 import { keepsData } from "../../spec/mounts.ts";
 import { fullName, localName, projectOf } from "../../spec/names.ts";
 import type { ServiceSpec } from "../../spec/spec.ts";

@@ -5,9 +5,11 @@
  *
  * Only one service has the watch in its rollout, so the deploy gets one verdict.
  */
+
+import { defaultProject } from "../../../trust/core/project-patterns.ts";
 import { isReporting } from "../../../units/core/host-state.ts";
 import type { ProbeResult, RequestCounts } from "../../../units/core/report.ts";
-import { defaultProject, projectOf } from "../../spec/names.ts";
+import { projectOf } from "../../spec/names.ts";
 import { routeId } from "../../spec/route.ts";
 import type { RouteWatch, WatchedRoute } from "../../spec/route-watch.ts";
 import type { ServiceSpec } from "../../spec/spec.ts";

@@ -2,8 +2,9 @@
  * In a cluster with a key, a version's record has its private values only encrypted, and placeholders in its spec. The leader
  * decrypts them when it reads the record, so no other decision needs to know. See docs/internals/format-services.md.
  */
+
+import { conflict } from "../../../records/core/service-error.ts";
 import type { Registry } from "../../../units/core/registry.ts";
-import { conflict } from "../../spec/errors.ts";
 import { hasPlaceholders } from "../../spec/hidden-values.ts";
 import { specWithoutPrivateValues } from "../../spec/private-values.ts";
 import type { Version } from "./records.ts";

@@ -1,5 +1,5 @@
 /** A version pins the values of its secrets, so running it again can bring back a password that has since been changed. */
-import { conflict } from "../../spec/errors.ts";
+import { conflict } from "../../../records/core/service-error.ts";
 import type { Cluster } from "./observe.ts";
 import { type Draft, withNewVersion } from "./project-plan.ts";
 import { isInProgress, type ServiceState, type Version } from "./records.ts";

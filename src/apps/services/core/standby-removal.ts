@@ -1,5 +1,5 @@
 /** Only a file with Standby: off removes a standby, because the snapshots go with it. Every other command that would is refused. */
-import { conflict } from "../../spec/errors.ts";
+import { conflict } from "../../../records/core/service-error.ts";
 import { dataMountsOf, keepsData } from "../../spec/mounts.ts";
 import { projectOf } from "../../spec/names.ts";
 import type { ServiceSpec } from "../../spec/spec.ts";

@@ -1,10 +1,11 @@
 /** What a project's services ask of its standby, and the checks of a command that changes that. */
 import { formats } from "../../../base/format.ts";
 import { binarySizeText } from "../../../base/size-text.ts";
+import { conflict } from "../../../records/core/service-error.ts";
+import { defaultProject } from "../../../trust/core/project-patterns.ts";
 import { isReporting } from "../../../units/core/host-state.ts";
-import { conflict } from "../../spec/errors.ts";
 import { dataMountsOf, keepsData } from "../../spec/mounts.ts";
-import { defaultProject, externalOwner, projectOf } from "../../spec/names.ts";
+import { externalOwner, projectOf } from "../../spec/names.ts";
 import type { ServiceSpec } from "../../spec/spec.ts";
 import { isLeased, type StandbySetting, standbyProblem, withStandby } from "../../spec/standby.ts";
 import {

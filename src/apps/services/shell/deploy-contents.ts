@@ -2,9 +2,10 @@
 
 import type { Grant } from "../../../api/core/access.ts";
 import type { RecordWrite } from "../../../records/core/record.ts";
+import { conflict, ServiceError } from "../../../records/core/service-error.ts";
+import { defaultProject } from "../../../trust/core/project-patterns.ts";
 import { type Application, fileLimits } from "../../spec/application.ts";
-import { conflict, ServiceError } from "../../spec/errors.ts";
-import { defaultProject, filesSecret, fullName, projectOf } from "../../spec/names.ts";
+import { filesSecret, fullName, projectOf } from "../../spec/names.ts";
 import { type ServiceSpec, secretNamesOf } from "../../spec/spec.ts";
 import { checkedSpecs } from "../../spec/validate.ts";
 import type { Catalog } from "../core/catalog.ts";

@@ -3,10 +3,10 @@
 import type { Grant } from "../../../api/core/access.ts";
 import { formats } from "../../../base/format.ts";
 import type { Clock } from "../../../base/ports.ts";
+import { conflict, ServiceError } from "../../../records/core/service-error.ts";
 import type { ServerFacts } from "../../../server/core/quorum.ts";
 import type { RunningOperation } from "../../operations/shell/runner.ts";
 import { type Application, withDependencies } from "../../spec/application.ts";
-import { conflict, ServiceError } from "../../spec/errors.ts";
 import { hasProject, projectOfImage } from "../../spec/grant.ts";
 import type { ImagePin, PullPolicy } from "../../spec/image.ts";
 import { keepsData } from "../../spec/mounts.ts";

@@ -3,10 +3,11 @@
 import type { Grant } from "../../../api/core/access.ts";
 import { Instant } from "../../../base/ids.ts";
 import type { Clock } from "../../../base/ports.ts";
+import { ServiceError } from "../../../records/core/service-error.ts";
+import { defaultProject } from "../../../trust/core/project-patterns.ts";
 import type { RegistryView } from "../../../units/shell/registry-view.ts";
-import { ServiceError } from "../../spec/errors.ts";
 import { hasProject, resolveGranted } from "../../spec/grant.ts";
-import { defaultProject, projectOf } from "../../spec/names.ts";
+import { projectOf } from "../../spec/names.ts";
 import { timelineHeadKey } from "../../timeline/core/entries.ts";
 import type { TimelineStore } from "../../timeline/shell/store.ts";
 import { serviceNames } from "../core/catalog.ts";

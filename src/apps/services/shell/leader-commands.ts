@@ -9,10 +9,15 @@ import { AgentError, messageOf } from "../../../base/errors.ts";
 import { type Lazy, lazy } from "../../../base/lazy.ts";
 import type { Clock } from "../../../base/ports.ts";
 import { repeat } from "../../../base/repeat.ts";
+import {
+  ServiceError,
+  type ServiceErrorCode,
+  type SpecLocation,
+  unavailable,
+} from "../../../records/core/service-error.ts";
 import { callLeader } from "../../../units/shell/call-leader.ts";
 import { PeerHttpError } from "../../../units/shell/peer-http.ts";
 import type { LeaderLocator, PeerHttp } from "../../../units/shell/ports.ts";
-import { ServiceError, type ServiceErrorCode, type SpecLocation, unavailable } from "../../spec/errors.ts";
 import { type Controller, NotWrittenError } from "./controller.ts";
 
 type Method = (...args: never[]) => Promise<unknown>;

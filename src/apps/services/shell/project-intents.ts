@@ -1,5 +1,6 @@
 /** Records the operation that finishes a deploy or a rollback, in the transaction that starts its rollouts. */
 import type { Grant } from "../../../api/core/access.ts";
+import { defaultProject } from "../../../trust/core/project-patterns.ts";
 import type { Operation, OperationKind } from "../../operations/core/records.ts";
 import {
   findRelease,
@@ -16,7 +17,7 @@ import type { WayBack } from "../../releases/core/rollback.ts";
 import { releaseTitle } from "../../releases/core/views.ts";
 import type { Application } from "../../spec/application.ts";
 import { hasProject } from "../../spec/grant.ts";
-import { defaultProject, fullName, projectOf } from "../../spec/names.ts";
+import { fullName, projectOf } from "../../spec/names.ts";
 import { inputsAfter } from "../core/inputs.ts";
 import { projectRecord, statesIn } from "../core/project-commands.ts";
 import {

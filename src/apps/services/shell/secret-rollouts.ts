@@ -1,7 +1,7 @@
 /** Brings the new value of a secret to the services that use it. */
 
 import type { Grant } from "../../../api/core/access.ts";
-import { conflict, ServiceError } from "../../spec/errors.ts";
+import { conflict, ServiceError } from "../../../records/core/service-error.ts";
 import type { ServiceSpec } from "../../spec/spec.ts";
 import { deployedSpec, stateOf } from "../core/commands.ts";
 import type { Cluster } from "../core/observe.ts";

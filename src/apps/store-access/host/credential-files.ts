@@ -7,12 +7,12 @@ import type { Clock, Logger } from "../../../base/ports.ts";
 import { SerialQueue } from "../../../base/serial-queue.ts";
 import { TaskLoop } from "../../../base/task-loop.ts";
 import { readOrEmpty } from "../../../host/read-file.ts";
+import { unavailable } from "../../../records/core/service-error.ts";
 import { TrustError } from "../../../trust/core/errors.ts";
 import { newKeyPair } from "../../../trust/host/ca.ts";
 import { runFilesOf } from "../../replicas/core/unit.ts";
 import type { Owner } from "../../replicas/host/process-settings.ts";
 import type { StoreAccess } from "../../replicas/host/replica-host.ts";
-import { unavailable } from "../../spec/errors.ts";
 import type { StoreCredentials } from "../shell/leader.ts";
 
 interface Modules {

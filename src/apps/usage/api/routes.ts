@@ -16,8 +16,8 @@ import {
   where,
 } from "../../../api/openapi/schema.ts";
 import { type RouteGroup, routesWith } from "../../../api/route.ts";
+import { conflict, ServiceError } from "../../../records/core/service-error.ts";
 import { serviceErrors } from "../../services/api/errors.ts";
-import { conflict, ServiceError } from "../../spec/errors.ts";
 import type { MinutePoints } from "../core/copies.ts";
 import type { Series, Window } from "../core/history.ts";
 import type { HostReport } from "../core/samples.ts";

@@ -11,8 +11,8 @@ import {
   TransportError,
 } from "../../../host/agent-client.ts";
 import type { KeptConnections } from "../../../host/kept-connections.ts";
+import { ServiceError } from "../../../records/core/service-error.ts";
 import type { Catalog } from "../../services/core/catalog.ts";
-import { ServiceError } from "../../spec/errors.ts";
 import { type HostResponse, readHostReport, usageOf } from "../core/cluster.ts";
 import { keeperOf, type MinutePoints, mergedCopies, readRecentPoints } from "../core/copies.ts";
 import { minuteMs, type Series, totalSeries, type Window, windowOf, withLatency } from "../core/history.ts";

@@ -7,11 +7,11 @@ import { deployers, type Grant, operators, projectViewers, readsUnits } from "..
 import { pageOf } from "../../../api/openapi/pages.ts";
 import { flag, integer, object, optional, text, undescribed, where } from "../../../api/openapi/schema.ts";
 import { type RouteGroup, routesWith } from "../../../api/route.ts";
+import { ServiceError } from "../../../records/core/service-error.ts";
 import { operationId } from "../../operations/api/schemas.ts";
 import { serviceErrors } from "../../services/api/errors.ts";
 import { forwardingRoute } from "../../services/api/forwarding.ts";
 import { closed, force } from "../../services/api/schemas.ts";
-import { ServiceError } from "../../spec/errors.ts";
 import { assertDeletesData, assertProject, hasProject, projectOfVolume } from "../../spec/grant.ts";
 import { projectOf } from "../../spec/names.ts";
 import type { VolumeView } from "../core/views.ts";

@@ -1,5 +1,6 @@
 /** Decides which volumes a command changes and where they go, or why it is refused. Each throws ServiceError. */
 
+import { conflict, ServiceError } from "../../../records/core/service-error.ts";
 import { assertIdle } from "../../services/core/guards.ts";
 import { isBusy } from "../../services/core/job.ts";
 import { type Cluster, hostName } from "../../services/core/observe.ts";
@@ -7,7 +8,6 @@ import { isUp, replicaSetOf, type SetMember, stopRefusal } from "../../services/
 import { assertNoImageDataOn } from "../../services/core/slots/image-data-refusals.ts";
 import { latestSpec, Placement } from "../../services/core/slots/placement.ts";
 import { assertNoPlainPathOn } from "../../services/core/slots/plain-paths.ts";
-import { conflict, ServiceError } from "../../spec/errors.ts";
 import { readSpec } from "../../spec/spec.ts";
 import { isHostPath, type KeptCopy, type Place, type Volume, volumeId, waysOut } from "../../spec/volumes.ts";
 import {

@@ -1,5 +1,6 @@
 /** Finds volumes, the services that mount them, and a host that can take them. */
 
+import { conflict, ServiceError } from "../../../records/core/service-error.ts";
 import { isLate, isReporting } from "../../../units/core/host-state.ts";
 import { machineFits, unmet } from "../../../units/core/requirements.ts";
 import type { Catalog } from "../../services/core/catalog.ts";
@@ -8,7 +9,6 @@ import type { ServiceState } from "../../services/core/records.ts";
 import { siblingHosts, siblingsOf } from "../../services/core/replica-set.ts";
 import { followsRecords, latestSpec } from "../../services/core/slots/placement.ts";
 import { constraintsOf, trialUnit } from "../../services/core/template.ts";
-import { conflict, ServiceError } from "../../spec/errors.ts";
 import { podMountPoint, sharesVolume, sharingOf } from "../../spec/mounts.ts";
 import { localName, projectOf } from "../../spec/names.ts";
 import type { ServiceSpec } from "../../spec/spec.ts";

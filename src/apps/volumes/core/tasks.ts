@@ -8,6 +8,7 @@
  * Only `commit` changes which data a volume has, so a task that fails at any point leaves the old data in use.
  */
 
+import { conflict } from "../../../records/core/service-error.ts";
 import {
   type Cluster,
   hasStoppingWriter,
@@ -17,7 +18,6 @@ import {
 } from "../../services/core/observe.ts";
 import type { VolumeRecords } from "../../services/core/volume-records.ts";
 import type { Write } from "../../services/core/writes.ts";
-import { conflict } from "../../spec/errors.ts";
 import {
   isHeld,
   isHostPath,

@@ -5,7 +5,7 @@
 import { once } from "node:events";
 import { PassThrough, type Readable } from "node:stream";
 import { GarbageMeter } from "../../../host/garbage-meter.ts";
-import { type ServiceError, unavailable } from "../../spec/errors.ts";
+import { type ServiceError, unavailable } from "../../../records/core/service-error.ts";
 
 export const frameType = { heartbeat: 0, data: 1, progress: 2, result: 3, error: 4 } as const;
 

@@ -4,6 +4,7 @@ import { existsSync } from "node:fs";
 import { readdir } from "node:fs/promises";
 import { messageOf, unlessMissing } from "../../../base/errors.ts";
 import { unlessAborted } from "../../../base/unless-aborted.ts";
+import { ServiceError, unavailable } from "../../../records/core/service-error.ts";
 import { parsePooledPath } from "../../replicas/core/pool-layout.ts";
 import type { ClusterView } from "../../replicas/core/volume-gate.ts";
 import { hasSide, isDirectoryName, parseSide } from "../../replicas/core/volume-layout.ts";
@@ -12,7 +13,6 @@ import { imageSourceOf, localImage, pullAgain } from "../../replicas/host/images
 import type { LocalReplicas } from "../../replicas/host/local-replicas.ts";
 import { knownVolumes } from "../../replicas/host/mounts.ts";
 import type { Failure, ImageChecker, PinnedImages, Refetch } from "../../replicas/host/replica-host.ts";
-import { ServiceError, unavailable } from "../../spec/errors.ts";
 import { isHostPath, isSameName, type VolumeName, volumeId } from "../../spec/volumes.ts";
 import type { FoundDirectory } from "../shell/ports.ts";
 import type { DirectRounds } from "../standby/host/direct-rounds.ts";

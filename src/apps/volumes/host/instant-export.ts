@@ -5,8 +5,8 @@
 import { createReadStream } from "node:fs";
 import { mkdir, rename, writeFile } from "node:fs/promises";
 import { guardSpace } from "../../../host/disk-reserve.ts";
+import { unavailable } from "../../../records/core/service-error.ts";
 import { runUntimed } from "../../replicas/host/programs.ts";
-import { unavailable } from "../../spec/errors.ts";
 import { type VolumeName, volumeId } from "../../spec/volumes.ts";
 import { relay } from "./relay.ts";
 import type { RequestOf } from "./requests.ts";

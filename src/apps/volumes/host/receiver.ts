@@ -4,7 +4,7 @@ import { pipeline, Readable } from "node:stream";
 import { setTimeout } from "node:timers/promises";
 import { createGunzip } from "node:zlib";
 import { errnoOf } from "../../../base/errors.ts";
-import { ServiceError } from "../../spec/errors.ts";
+import { ServiceError } from "../../../records/core/service-error.ts";
 import type { RequestOf } from "./requests.ts";
 import type { Call } from "./respond.ts";
 import { runScript } from "./run-script.ts";

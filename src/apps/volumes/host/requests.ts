@@ -1,8 +1,9 @@
 /** The operations that a server can request of a host, and the validation of their arguments and results. */
+
+import { ServiceError } from "../../../records/core/service-error.ts";
+import { isProjectName } from "../../../trust/core/project-patterns.ts";
 import { isSnapshotName } from "../../replicas/core/pool-layout.ts";
 import { isDirectoryName } from "../../replicas/core/volume-layout.ts";
-import { ServiceError } from "../../spec/errors.ts";
-import { isProjectName } from "../../spec/names.ts";
 import type { VolumeName } from "../../spec/volumes.ts";
 import type { FoundDirectory } from "../core/survey.ts";
 import type { PairingRequest } from "../standby/core/pairing.ts";

@@ -4,7 +4,7 @@ import type { Readable } from "node:stream";
 import type { FastifyReply } from "fastify";
 import { errnoOf } from "../../../base/errors.ts";
 import { DiskReserveError } from "../../../host/disk-reserve.ts";
-import { ServiceError, unavailable } from "../../spec/errors.ts";
+import { ServiceError, unavailable } from "../../../records/core/service-error.ts";
 import type { Transfer } from "../shell/ports.ts";
 import { defaultTiming, FrameWriter, readUpload, type Timing } from "./frames.ts";
 

@@ -4,7 +4,7 @@ import type { Logger } from "../../../base/ports.ts";
 import type { Commands } from "../../../host/command/commands.ts";
 import { CommandError } from "../../../host/command/errors.ts";
 import { GarbageMeter } from "../../../host/garbage-meter.ts";
-import { ServiceError, unavailable } from "../../spec/errors.ts";
+import { ServiceError, unavailable } from "../../../records/core/service-error.ts";
 import { type Call, diskFull } from "./respond.ts";
 
 export interface ScriptModules {

@@ -1,7 +1,7 @@
 /** Handles the route of api/host-routes.ts. */
 import type { FastifyReply } from "fastify";
 import { jsonOrNull } from "../../../base/json.ts";
-import { conflict, ServiceError } from "../../spec/errors.ts";
+import { conflict, ServiceError } from "../../../records/core/service-error.ts";
 import type { HostRequest } from "../api/host-routes.ts";
 import type { RemoteVolumeHosts } from "../shell/remote-hosts.ts";
 import { defaultTiming, type Timing } from "./frames.ts";

@@ -1,5 +1,5 @@
 /** One writer per key. A new one ends the previous one, whose caller has given up on it without this host having noticed. */
-import { conflict } from "../../spec/errors.ts";
+import { conflict } from "../../../records/core/service-error.ts";
 import type { Call } from "./respond.ts";
 
 export class Writers {

@@ -11,6 +11,7 @@ import {
 } from "../../../host/agent-client.ts";
 import type { Dialing } from "../../../host/tls/dialing.ts";
 import { recordIn } from "../../../records/core/record.ts";
+import { ServiceError, statusOfServiceError, unavailable } from "../../../records/core/service-error.ts";
 import type { Registry } from "../../../units/core/registry.ts";
 import { callLeader } from "../../../units/shell/call-leader.ts";
 import { isActive, type Operation, operationKeyPrefix } from "../../operations/core/records.ts";
@@ -20,7 +21,6 @@ import { namesUnder, recordKeys } from "../../services/core/records.ts";
 import { latestSpec } from "../../services/core/slots/placement.ts";
 import type { LeaderAccess, LeaderTask } from "../../services/shell/leader-access.ts";
 import type { LeaderCommands } from "../../services/shell/leader-commands.ts";
-import { ServiceError, statusOfServiceError, unavailable } from "../../spec/errors.ts";
 import { handoverMs } from "../../spec/standby.ts";
 import { type Volume, volumeKeyPrefix } from "../../spec/volumes.ts";
 import type { Archives, DownloadRequest } from "./archives.ts";

@@ -1,5 +1,6 @@
 /** The operation of a drain: it moves the volumes if that was asked for, and waits until the replicas have left. */
 import { formats } from "../../../base/format.ts";
+import { conflict, ServiceError } from "../../../records/core/service-error.ts";
 import { registryKeys } from "../../../units/core/registry.ts";
 import { put } from "../../../units/core/registry-writes.ts";
 import { drainingKey } from "../../../units/core/report.ts";
@@ -12,7 +13,6 @@ import { isImportedAway } from "../../services/core/slots/losses.ts";
 import { healthText, isBackUp } from "../../services/core/verdict.ts";
 import { awaitService } from "../../services/shell/await-service.ts";
 import { type Controller, freesSpace } from "../../services/shell/controller.ts";
-import { conflict, ServiceError } from "../../spec/errors.ts";
 import { isRunning, volumeId } from "../../spec/volumes.ts";
 import { outcomeLines } from "../core/describe.ts";
 import { type DrainRequest, type DrainResult, noTask, type TaskStart } from "../core/views.ts";

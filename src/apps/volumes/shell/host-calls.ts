@@ -11,7 +11,12 @@ import {
   TransportError,
 } from "../../../host/agent-client.ts";
 import type { KeptConnections } from "../../../host/kept-connections.ts";
-import { ServiceError, type ServiceErrorCode, statusOfServiceError, unavailable } from "../../spec/errors.ts";
+import {
+  ServiceError,
+  type ServiceErrorCode,
+  statusOfServiceError,
+  unavailable,
+} from "../../../records/core/service-error.ts";
 import { defaultTiming, FrameWriter, malformed, readFrames, type Timing } from "../host/frames.ts";
 import type { Call } from "../host/respond.ts";
 

@@ -8,6 +8,7 @@ import type { Clock, Logger } from "../../../base/ports.ts";
 import { repeat } from "../../../base/repeat.ts";
 import { sleep } from "../../../base/sleep.ts";
 import { within } from "../../../base/within.ts";
+import { conflict, unavailable } from "../../../records/core/service-error.ts";
 import type { ServerFacts } from "../../../server/core/quorum.ts";
 import { hostTimings } from "../../../units/core/host-timings.ts";
 import { isActive } from "../../operations/core/records.ts";
@@ -15,7 +16,6 @@ import { type Cluster, hostName } from "../../services/core/observe.ts";
 import { followsRecords } from "../../services/core/slots/placement.ts";
 import { VolumeRecords } from "../../services/core/volume-records.ts";
 import { type Controller, freesSpace, type WriteOptions } from "../../services/shell/controller.ts";
-import { conflict, unavailable } from "../../spec/errors.ts";
 import { projectOf } from "../../spec/names.ts";
 import {
   isHostPath,

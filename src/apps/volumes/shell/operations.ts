@@ -2,9 +2,9 @@
 
 import type { Grant } from "../../../api/core/access.ts";
 import { sleep } from "../../../base/sleep.ts";
+import { conflict } from "../../../records/core/service-error.ts";
 import type { RunningOperation } from "../../operations/shell/runner.ts";
 import type { Controller } from "../../services/shell/controller.ts";
-import { conflict } from "../../spec/errors.ts";
 import { projectOfVolume } from "../../spec/grant.ts";
 import { isHostPath, type Volume, volumeId } from "../../spec/volumes.ts";
 import {

@@ -1,6 +1,6 @@
 /** VolumeHosts over the agents' client ports. Workers accept calls only from servers, so a server relays the data between two of them. */
 import { Readable } from "node:stream";
-import { conflict, ServiceError, unavailable } from "../../spec/errors.ts";
+import { conflict, ServiceError, unavailable } from "../../../records/core/service-error.ts";
 import { type VolumeName, volumeId } from "../../spec/volumes.ts";
 import type { HostVolumes } from "../host/host-volumes.ts";
 import { relay, streamOf } from "../host/relay.ts";

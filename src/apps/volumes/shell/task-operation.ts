@@ -1,6 +1,7 @@
 /** Runs a task on volumes as a step of an operation. A task that a change of leader has aborted is started again. */
+
+import { conflict, ServiceError } from "../../../records/core/service-error.ts";
 import type { RunningOperation } from "../../operations/shell/runner.ts";
-import { conflict, ServiceError } from "../../spec/errors.ts";
 import { isRunning, volumeId } from "../../spec/volumes.ts";
 import { isLive } from "../core/groups.ts";
 import { mustStayStopped } from "../core/tasks.ts";

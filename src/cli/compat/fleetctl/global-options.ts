@@ -1,6 +1,6 @@
 /** The options of every fleetctl command (fleet.md 2.1), and what they come to. */
 import type { Options } from "yargs";
-import { registryPrefix } from "../../../units/core/registry.ts";
+import { registryPrefix } from "../../../base/agent-keys.ts";
 import type { Arguments } from "../../command.ts";
 import { usageError } from "../../errors.ts";
 import { sshOptions } from "../../ssh/options.ts";

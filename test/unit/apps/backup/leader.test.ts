@@ -10,10 +10,10 @@ import { planServiceRestore } from "../../../../src/apps/backup/core/service-res
 import { BackupOperations } from "../../../../src/apps/backup/shell/operations.ts";
 import { hostLossOf } from "../../../../src/apps/projects/core/host-loss.ts";
 import { Secrets } from "../../../../src/apps/secrets/shell/store.ts";
-import { conflict } from "../../../../src/apps/spec/errors.ts";
 import { silent } from "../../../../src/base/ports.ts";
 import { sleep } from "../../../../src/base/sleep.ts";
 import { systemClock } from "../../../../src/host/clock.ts";
+import { conflict } from "../../../../src/records/core/service-error.ts";
 import { newClusterKey } from "../../../../src/trust/host/ca.ts";
 import { lookUpImage, service } from "../../../support/deployer-world.ts";
 import { useCheapKeys } from "../../../support/restic-key.ts";

@@ -1,8 +1,8 @@
 import { test } from "tap";
 import { bypassedProjects, parseGateLine } from "../../../../src/apps/ingress/core/gate.ts";
 import { type SavedGate, WriteGate, waitersMax } from "../../../../src/apps/ingress/shell/write-gate.ts";
-import { ServiceError } from "../../../../src/apps/spec/errors.ts";
 import { silent } from "../../../../src/base/ports.ts";
+import { ServiceError } from "../../../../src/records/core/service-error.ts";
 import { HandClock } from "../../../support/hand-clock.ts";
 import { FakePrimaries, FakeView } from "./gate-world.ts";
 

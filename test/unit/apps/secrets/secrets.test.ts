@@ -8,9 +8,9 @@ import { decrypt, encrypt } from "../../../../src/apps/secrets/shell/cipher.ts";
 import type { SecretUsers } from "../../../../src/apps/secrets/shell/ports.ts";
 import { Secrets } from "../../../../src/apps/secrets/shell/store.ts";
 import { storeKey } from "../../../../src/apps/services/core/records.ts";
-import { ServiceError } from "../../../../src/apps/spec/errors.ts";
 import { ingressSettingsKey } from "../../../../src/apps/spec/ingress.ts";
 import { systemClock } from "../../../../src/host/clock.ts";
+import { ServiceError } from "../../../../src/records/core/service-error.ts";
 import { MemoryKv } from "../../../support/memory-kv.ts";
 
 const bytes = (text: string): Buffer => Buffer.from(text);

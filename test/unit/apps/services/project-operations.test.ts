@@ -3,7 +3,7 @@ import { test } from "tap";
 import { operationKey, operationLimits } from "../../../../src/apps/operations/core/records.ts";
 import { OperationCommands } from "../../../../src/apps/operations/shell/commands.ts";
 import { storeKey } from "../../../../src/apps/services/core/records.ts";
-import { unavailable } from "../../../../src/apps/spec/errors.ts";
+import { unavailable } from "../../../../src/records/core/service-error.ts";
 import { put, remove } from "../../../../src/units/core/registry-writes.ts";
 import { databaseWorld } from "../../../support/database-world.ts";
 import { spec } from "../../../support/services-world.ts";

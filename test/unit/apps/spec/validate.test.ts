@@ -2,9 +2,9 @@
 import fc from "fast-check";
 import { test } from "tap";
 import { checkedSecretName } from "../../../../src/apps/secrets/core/model.ts";
-import { ServiceError } from "../../../../src/apps/spec/errors.ts";
 import { defaultSpec } from "../../../../src/apps/spec/spec.ts";
 import { checkedSpecs } from "../../../../src/apps/spec/validate.ts";
+import { ServiceError } from "../../../../src/records/core/service-error.ts";
 
 const option = (section, name, value) => ({ section, name, value });
 const start = option("Service", "ExecStart", "/bin/web");

@@ -7,12 +7,12 @@ import { type Test, test } from "tap";
 import { WebSocket } from "ws";
 import { serveRoutes } from "../../../../src/api/serve-routes.ts";
 import { routeUpgrades } from "../../../../src/api/upgrades.ts";
-import { conflict, unavailable } from "../../../../src/apps/spec/errors.ts";
 import { hostChannelRoutes } from "../../../../src/apps/volumes/api/host-routes.ts";
 import { Addresses } from "../../../../src/apps/volumes/standby/channel/addresses.ts";
 import { Peers } from "../../../../src/apps/volumes/standby/channel/peers.ts";
 import { silent } from "../../../../src/base/ports.ts";
 import { systemClock } from "../../../../src/host/clock.ts";
+import { conflict, unavailable } from "../../../../src/records/core/service-error.ts";
 import { hostListOf, KnownHosts } from "../../../../src/trust/shell/known-hosts.ts";
 import { until } from "../../../support/until.ts";
 

@@ -5,7 +5,7 @@ import { writeFile } from "node:fs/promises";
 import { PassThrough } from "node:stream";
 import { test } from "tap";
 import { VolumeDirectories } from "../../../../src/apps/replicas/host/volume-directories.ts";
-import { unavailable } from "../../../../src/apps/spec/errors.ts";
+import { unavailable } from "../../../../src/records/core/service-error.ts";
 import { describeTree, realHosts, sh, skip } from "./real-hosts.ts";
 
 const { signal } = new AbortController();

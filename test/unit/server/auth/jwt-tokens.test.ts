@@ -2,9 +2,9 @@
 import { createSecretKey, generateKeyPairSync, randomBytes } from "node:crypto";
 import { SignJWT } from "jose";
 import { test } from "tap";
-import { type SignMethod, signMethods } from "../../../../src/config/auth.ts";
 import type { JwtKeys } from "../../../../src/server/auth/jwt-keys.ts";
 import { JwtTokens } from "../../../../src/server/auth/jwt-tokens.ts";
+import { type SignMethod, signMethods } from "../../../../src/server/auth/options.ts";
 import { KvError } from "../../../../src/store/errors.ts";
 import { HandClock } from "../../../support/hand-clock.ts";
 

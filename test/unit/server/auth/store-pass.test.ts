@@ -1,8 +1,8 @@
 /** Agents that prove who they are by what they have written to the store. */
 import { test } from "tap";
+import { agentTokenKey } from "../../../../src/base/agent-keys.ts";
 import { silent } from "../../../../src/base/ports.ts";
 import { StorePass, StorePassCheck } from "../../../../src/server/auth/store-pass.ts";
-import { registryKeys } from "../../../../src/units/core/registry.ts";
 import { MemoryKv } from "../../../support/memory-kv.ts";
 import { VirtualClock } from "../../../support/virtual-clock.ts";
 
@@ -27,7 +27,7 @@ test("nothing is written before somebody asks, and then only a digest", async (t
   const { kv, passOf, check } = world();
   const pass = passOf("m1");
   t.equal(pass.header(), undefined);
-  const key = Buffer.from(registryKeys.pass("m1"));
+  const key = Buffer.from(agentTokenKey("m1"));
   t.same((await kv.range({ key })).kvs, []);
   t.ok(await pass.renew());
   const [, , secret] = pass.header()!.split(" ");

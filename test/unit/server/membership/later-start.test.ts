@@ -2,8 +2,8 @@
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { test } from "tap";
-import { parseConfig } from "../../../../src/config/config.ts";
-import { storedPeerUrls, withPeerUrls } from "../../../../src/server/membership/later-start.ts";
+import { parseConfig, withPeerUrls } from "../../../../src/config/config.ts";
+import { storedPeerUrls } from "../../../../src/server/membership/later-start.ts";
 import { startCluster } from "../../../support/agents.ts";
 import { program } from "../../../support/program.ts";
 import { until } from "../../../support/until.ts";

@@ -2,10 +2,10 @@
 
 import { AgentError } from "../../../../base/errors.ts";
 import { printable } from "../../../../base/printable.ts";
+import { conflict } from "../../../../records/core/service-error.ts";
 import { isReporting } from "../../../../units/core/host-state.ts";
 import type { MachineDescription } from "../../../../units/core/report.ts";
 import type { Cluster } from "../../../services/core/observe.ts";
-import { conflict } from "../../../spec/errors.ts";
 import { addressRecordIn, type IngressSettings } from "../../../spec/ingress.ts";
 import { runsProxy } from "../../core/table.ts";
 import type { AddressCheck, HostStatus } from "../../core/views.ts";

@@ -2,8 +2,10 @@
  * Binds the mounts of a deploy to the volumes of its project. A file names a volume, and the stored spec also has its `owner` and its
  * sharing. In a file's specs, the services that mount one volume all name one of them as its owner; any other owner comes from `from=`.
  */
+
+import { defaultProject } from "../../../../trust/core/project-patterns.ts";
 import { failsOver, isData, isReplicated, mayHoldData, sharingOf } from "../../../spec/mounts.ts";
-import { defaultProject, externalOwner, localName, projectOf } from "../../../spec/names.ts";
+import { externalOwner, localName, projectOf } from "../../../spec/names.ts";
 import { isNamedVolume, type ServiceSpec, type VolumeSpec } from "../../../spec/spec.ts";
 import {
   isHostPath,
@@ -20,6 +22,7 @@ import { hasSource } from "../records.ts";
 import { hostPortsOf } from "../template.ts";
 
 import type { Files } from "./comparison.ts";
+import { commonDirectoryError } from "./members.ts";
 import { areKeptApart, fits, latestSpec } from "./placement.ts";
 import { assertOwnPaths, assertSharingStated } from "./sharing.ts";
 
@@ -344,14 +347,6 @@ function assertPathNotCommon({ uses }: Binding, catalog: Catalog): void {
       count > 1 && isReplicated(running!) && present?.sharing === "shared" && !present.readOnly;
     if (!sharesAlready) throw commonDirectoryError(spec, mount);
   }
-}
-
-export function commonDirectoryError(spec: ServiceSpec, mount: VolumeSpec): Error {
-  return invalid(
-    spec,
-    "volumes",
-    `the members of ${spec.name} would all write to one directory, because the volume ${mount.source} is shared; deploy them with the mount option sharing=per-replica for one each, or with sharing=shared if you intend that`,
-  );
 }
 
 /** What the file says, else what the volume has, else the default. Undefined for a host path that only one service writes to. */

@@ -2,9 +2,8 @@
 import { keepsData, sharingOf, slotPathsOf, writtenPathsOf } from "../../../spec/mounts.ts";
 import { isNamedVolume, type ServiceSpec, type VolumeSpec } from "../../../spec/spec.ts";
 import { isHeld, isSameName, nameOfMount, type Volume, volumeId } from "../../../spec/volumes.ts";
-import { hostsWithoutBuild } from "../build-choice.ts";
 import { avoidedHosts } from "../moves.ts";
-import type { Replica } from "../observe.ts";
+import type { Cluster, Replica } from "../observe.ts";
 import type { Plan } from "../plan.ts";
 import type { Version } from "../records.ts";
 import { siblingHosts, siblingsOf } from "../replica-set.ts";
@@ -147,3 +146,14 @@ export function movesInTurn(plan: Plan, { version, machine, health, report }: Re
     return task?.kind === "move" && task.phase === "stopping" && task.inTurn === true;
   });
 }
+
+/** The machines that lacked the version's image at its deploy, if only the hosts' own podman has it. */
+export function hostsWithoutBuild({ image, builds }: Version, { table }: Cluster): string[] {
+  if (image || !builds) return [];
+  return [...table.machines.keys()]
+    .filter((id) => !builds.some(({ ids }) => Object.hasOwn(ids, id)))
+    .slice(0, idsMax);
+}
+
+/** Further hosts find the image by its name. */
+export const idsMax = 64;

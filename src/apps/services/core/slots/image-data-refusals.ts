@@ -1,6 +1,7 @@
 /** Refuses a command after which a slot would start without the data that image-data.ts has recorded for it. */
+
+import { conflict } from "../../../../records/core/service-error.ts";
 import { isGone } from "../../../../units/core/host-state.ts";
-import { conflict } from "../../../spec/errors.ts";
 import { isCachePath, type SlotData } from "../../../spec/image-data.ts";
 import { sharingOf } from "../../../spec/mounts.ts";
 import { projectOf } from "../../../spec/names.ts";

@@ -1,6 +1,6 @@
 /** Decides when a volume starts as a copy of a host path (ImportPaths), and on which host. replicas/host/mounts.ts makes the copy. */
 import { formats } from "../../../../base/format.ts";
-import { conflict } from "../../../spec/errors.ts";
+import { conflict } from "../../../../records/core/service-error.ts";
 import { projectOf } from "../../../spec/names.ts";
 import type { ServiceSpec } from "../../../spec/spec.ts";
 import { firstStandbyRecord, poolFeature, standbyOwner } from "../../../spec/standby.ts";

@@ -8,8 +8,9 @@
  * 3. A service that leaves hands its directories to a successor. With --prune it may also leave them, unless empty ones take their place.
  * 4. The members of a database have each other's data, so some of them may go. A stop loses nothing.
  */
+
+import { conflict } from "../../../../records/core/service-error.ts";
 import { isGone } from "../../../../units/core/host-state.ts";
-import { conflict } from "../../../spec/errors.ts";
 import type { SlotData } from "../../../spec/image-data.ts";
 import { isNamedLikeFile } from "../../../spec/imported-paths.ts";
 import {

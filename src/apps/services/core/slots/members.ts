@@ -1,5 +1,5 @@
 /** The checks of compare.ts for the members of a database (../replica-set.ts). */
-import { conflict } from "../../../spec/errors.ts";
+import { conflict } from "../../../../records/core/service-error.ts";
 import { isReplicated, keepsData, sharesVolume, sharingOf, writtenPathsOf } from "../../../spec/mounts.ts";
 import { isNamedVolume, type ServiceSpec, type VolumeSpec } from "../../../spec/spec.ts";
 import type { Catalog } from "../catalog.ts";
@@ -9,7 +9,6 @@ import type { Plan } from "../plan.ts";
 import { listedPrimary } from "../primary.ts";
 import type { Version } from "../records.ts";
 import { siblingNames } from "../siblings.ts";
-import { commonDirectoryError } from "./binding.ts";
 import type { Command, Comparison } from "./comparison.ts";
 import { slotsUpTo } from "./placement.ts";
 
@@ -129,4 +128,12 @@ export function* memberWarnings(comparison: Comparison, command: Command): Gener
   const siblings = isGuessed ? siblingNames(after, specs) : [];
   if (siblings.length > 0)
     yield `it counts as one replica set with ${siblings.slice(0, 5).join(", ")}, because of their image, names and settings, so only one stops at a time; set ReplicaSet to the same name to confirm that, or to different names if they are unrelated`;
+}
+
+export function commonDirectoryError(spec: ServiceSpec, mount: VolumeSpec): Error {
+  return invalid(
+    spec,
+    "volumes",
+    `the members of ${spec.name} would all write to one directory, because the volume ${mount.source} is shared; deploy them with the mount option sharing=per-replica for one each, or with sharing=shared if you intend that`,
+  );
 }

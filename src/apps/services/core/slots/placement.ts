@@ -11,7 +11,8 @@ import type { MachineDescription } from "../../../../units/core/report.ts";
 import { machineFits } from "../../../../units/core/requirements.ts";
 import { type DataMount, dataMountsOf, sharesVolume } from "../../../spec/mounts.ts";
 import { projectOf } from "../../../spec/names.ts";
-import type { ServiceSpec } from "../../../spec/spec.ts";
+import type { ServiceSpec, VolumeSpec } from "../../../spec/spec.ts";
+import { isNamedVolume } from "../../../spec/spec.ts";
 import {
   isRunning,
   overlaps,
@@ -22,6 +23,7 @@ import {
 } from "../../../spec/volumes.ts";
 import type { Catalog } from "../catalog.ts";
 import { type Cluster, hostName } from "../observe.ts";
+import type { Provenance } from "../records.ts";
 import { constraintsOf } from "../template.ts";
 import type { VolumeRecords } from "../volume-records.ts";
 
@@ -209,4 +211,11 @@ export function areKeptApart(specs: readonly ServiceSpec[], cluster: Cluster): b
 
 export function followsRecords(machine: string, { table }: Cluster): boolean {
   return table.machines.get(machine)?.report.machine.offer?.features.includes(volumesFeature) === true;
+}
+
+/** For a stored spec. The leader writes the sharing into a named volume's mount only where its owner would imply another. */
+export function isStatedInVersion(mount: VolumeSpec, { statedSharing }: Provenance): boolean {
+  return (
+    statedSharing?.includes(mount.source) || (isNamedVolume(mount) && !mount.owner && Boolean(mount.sharing))
+  );
 }

@@ -2,7 +2,7 @@
  * Host paths that several replicas write to without a stated sharing, as in a spec that was sent without files, or deployed before that
  * needed a statement. They are no volumes, but each slot stays on the host where it has written.
  */
-import { conflict } from "../../../spec/errors.ts";
+import { conflict } from "../../../../records/core/service-error.ts";
 import { failsOver, plainPathsOf, slotPathsOf } from "../../../spec/mounts.ts";
 import type { ServiceSpec, VolumeSpec } from "../../../spec/spec.ts";
 import { type Cluster, hostName } from "../observe.ts";

@@ -1,10 +1,10 @@
 /** The results of compare.ts that would harm data, or that no placement can satisfy. Each check throws ServiceError. */
 
-import { conflict, type ServiceError } from "../../../spec/errors.ts";
+import { conflict, type ServiceError } from "../../../../records/core/service-error.ts";
 import { dataMountsOf, mayHoldData, sharingProblem, writtenVolumesOf } from "../../../spec/mounts.ts";
 import { exactName, externalOwner, localName, projectOf } from "../../../spec/names.ts";
 import type { ServiceSpec } from "../../../spec/spec.ts";
-import { isHostPath, isRunning, overlaps, type Volume, volumeId } from "../../../spec/volumes.ts";
+import { isHostPath, isRunning, overlaps, volumeId } from "../../../spec/volumes.ts";
 import { invalid } from "../guards.ts";
 import { hasSource, type Version } from "../records.ts";
 import type { Command, Comparison } from "./comparison.ts";
@@ -13,8 +13,9 @@ import { assertFilesFound, assertPathsFollowed } from "./host-paths.ts";
 import { assertImageDataKept } from "./image-data-refusals.ts";
 import { assertImageVolumesFit } from "./image-volumes.ts";
 import { assertMembersApart, assertPrimaryKept } from "./members.ts";
-import { areKeptApart, fits, slotsUpTo } from "./placement.ts";
-import { assertSharingStated, isStatedInVersion } from "./sharing.ts";
+import { assertOneHost } from "./one-host.ts";
+import { areKeptApart, isStatedInVersion, slotsUpTo } from "./placement.ts";
+import { assertSharingStated } from "./sharing.ts";
 
 export function assertSafe(version: Version, comparison: Comparison, command: Command): void {
   const { before, after } = comparison;
@@ -52,54 +53,6 @@ function assertNoTask(spec: ServiceSpec, { placement: { records } }: Command): v
         `the ${busy.task!.kind} of volume ${volumeId(busy)} is still running; see agent volume status ${volumeId(busy)}`,
       );
   }
-}
-
-export function assertOneHost(
-  spec: ServiceSpec,
-  slot: number,
-  { placement, orphans = [] }: Pick<Command, "placement" | "orphans">,
-): void {
-  const { cluster, records } = placement;
-  const { specs, mounts, directories } = placement.groupOf(spec, slot);
-  const refusal = (problem: string): ServiceError => invalid(spec, "volumes", `${spec.name} ${problem}`);
-  const move = (volume: Volume, host: string): string =>
-    `agent volume move ${volumeId(volume)} --to ${host}${isHostPath(volume) ? " --already-copied" : ""}`;
-  const isDraining = ({ machine }: Volume): boolean =>
-    cluster.table.machines.get(machine)?.report.machine.draining === true;
-  // The advice should move a named volume, which the agent can copy, to a host that can take it.
-  const takesAll = (host: Volume): boolean =>
-    !isDraining(host) &&
-    specs.every((each) => fits(each, host.machine, cluster)) &&
-    directories.every((each) => (records.on(host.machine, each) ?? each) === each);
-  const first = directories.find(isHostPath) ?? directories.find(takesAll) ?? directories[0];
-  if (!first) {
-    const others = specs.slice(1).filter(({ name }) => !orphans.includes(name));
-    if (others.length === 0 || !areKeptApart([spec, ...others], cluster)) return;
-    throw refusal(
-      `shares a volume with ${others[0]!.name}, but no host meets the placement constraints of all its users; change them`,
-    );
-  }
-  const away = directories.find(({ machine }) => machine !== first.machine);
-  const [blocker] = directories.flatMap(
-    (each) => (each.machine !== first.machine && records.on(first.machine, each)) || [],
-  );
-  if (blocker)
-    throw refusal(
-      `needs its volumes on ${first.host}, which has the ${blocker.name} of slot ${blocker.slot}; first run ${move(blocker, "HOST")}`,
-    );
-  if (away)
-    throw refusal(
-      `needs volumes on both ${first.host} and ${away.host}; first run ${isDraining(first) ? `agent machine undrain ${first.host} and ` : ""}${move(away, first.host)}`,
-    );
-  const [twin] = mounts.flatMap((mount) => (mount.directory ? [] : (records.on(first.machine, mount) ?? [])));
-  if (twin)
-    throw refusal(
-      `needs a new ${twin.name} for slot ${slot} on ${first.host}, which has that of slot ${twin.slot}; first run ${move(twin, "HOST")}`,
-    );
-  if (fits(spec, first.machine, cluster) === false)
-    throw refusal(
-      `has its volume on ${first.host}, which the placement constraints exclude; allow both hosts, run ${move(first, "HOST")}, and deploy this again`,
-    );
 }
 
 function assertOneWriter(version: Version, { before, after, entries }: Comparison, command: Command): void {

@@ -9,7 +9,6 @@ import { isSameName, nameOfMount } from "../../../spec/volumes.ts";
 import type { Catalog } from "../catalog.ts";
 import { invalid } from "../guards.ts";
 import type { Cluster } from "../observe.ts";
-import type { Provenance } from "../records.ts";
 import type { Files } from "./comparison.ts";
 import { otherWritersOf, writesTo } from "./handover.ts";
 import { areKeptApart, latestSpec } from "./placement.ts";
@@ -68,13 +67,6 @@ export function assertOwnPaths(
         `${rival.name} writes to ${mount.source}, and ${spec.name} would be a second writer; use another path, run agent service remove ${exactName(rival.name)} first, or add the mount option sharing=shared if they can share it`,
       );
   }
-}
-
-/** For a stored spec. The leader writes the sharing into a named volume's mount only where its owner would imply another. */
-export function isStatedInVersion(mount: VolumeSpec, { statedSharing }: Provenance): boolean {
-  return (
-    statedSharing?.includes(mount.source) || (isNamedVolume(mount) && !mount.owner && Boolean(mount.sharing))
-  );
 }
 
 function isAmbiguous(spec: ServiceSpec, mount: VolumeSpec, catalog: Catalog): boolean {

@@ -9,7 +9,7 @@ import { upgradeHeadOf } from "../../../../api/upgrades.ts";
 import { AgentError } from "../../../../base/errors.ts";
 import { unlessAborted } from "../../../../base/unless-aborted.ts";
 import type { AgentHost } from "../../../../host/agent-client.ts";
-import { conflict, ServiceError, unavailable } from "../../../spec/errors.ts";
+import { conflict, ServiceError, unavailable } from "../../../../records/core/service-error.ts";
 import { onHost } from "../../shell/host-calls.ts";
 import { Connection, type Outgoing } from "./connection.ts";
 import { type Serve, socketOptions } from "./messages.ts";

@@ -3,7 +3,7 @@ import { WebSocket } from "ws";
 import { errnoOf, messageOf } from "../../../../base/errors.ts";
 import { jsonOrNull } from "../../../../base/json.ts";
 import type { AgentHost } from "../../../../host/agent-client.ts";
-import { ServiceError, unavailable } from "../../../spec/errors.ts";
+import { ServiceError, unavailable } from "../../../../records/core/service-error.ts";
 import { remoteError } from "../../shell/host-calls.ts";
 import {
   type CalleeMessage,

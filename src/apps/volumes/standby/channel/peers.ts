@@ -2,7 +2,7 @@
 import { messageOf } from "../../../../base/errors.ts";
 import type { Logger } from "../../../../base/ports.ts";
 import { unlessAborted } from "../../../../base/unless-aborted.ts";
-import { conflict, ServiceError, unavailable } from "../../../spec/errors.ts";
+import { conflict, ServiceError, unavailable } from "../../../../records/core/service-error.ts";
 import { checkedPeerRequest, checkedPeerResult, type PeerRequestOf } from "../../host/requests.ts";
 import { asServiceError, type Call } from "../../host/respond.ts";
 import type { CallStandby, DirectRounds, RoundMethod } from "../host/direct-rounds.ts";

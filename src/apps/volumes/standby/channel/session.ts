@@ -2,7 +2,7 @@
 import { PassThrough } from "node:stream";
 import type { WebSocket } from "ws";
 import { isObject, jsonOrNull } from "../../../../base/json.ts";
-import { unavailable } from "../../../spec/errors.ts";
+import { unavailable } from "../../../../records/core/service-error.ts";
 import { asServiceError } from "../../host/respond.ts";
 import { type CalleeMessage, channelLimits, heartbeatMs, type Serve } from "./messages.ts";
 

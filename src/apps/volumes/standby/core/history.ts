@@ -4,8 +4,9 @@
  *
  * The time in a snapshot's name comes from a clock that does not step. The wall clock is `skewMs` ahead of it.
  */
+
+import { conflict } from "../../../../records/core/service-error.ts";
 import { type Snapshot, sortedSnapshots } from "../../../replicas/core/pool-layout.ts";
-import { conflict } from "../../../spec/errors.ts";
 import { type Volume, volumeId } from "../../../spec/volumes.ts";
 import { newestOf, type PoolReport } from "./pool.ts";
 

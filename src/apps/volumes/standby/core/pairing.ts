@@ -1,8 +1,8 @@
 /** The leader's changes to the pairing of ../FAILOVER.md. */
 import { formats } from "../../../../base/format.ts";
+import { conflict } from "../../../../records/core/service-error.ts";
 import { fastFailoverObstacle } from "../../../services/core/fast-failover.ts";
 import { hostName } from "../../../services/core/observe.ts";
-import { conflict } from "../../../spec/errors.ts";
 import { isRunning, type Pairing } from "../../../spec/volumes.ts";
 import type { Change } from "../../core/tasks.ts";
 import { pooledVolumes } from "./project.ts";

@@ -1,10 +1,10 @@
 /** The changes to a project's standby record that are part of a task's transactions. */
 
 import { formats } from "../../../../base/format.ts";
+import { conflict } from "../../../../records/core/service-error.ts";
 import type { Catalog } from "../../../services/core/catalog.ts";
 import { belongsInPool } from "../../../services/core/standby.ts";
 import type { VolumeRecords } from "../../../services/core/volume-records.ts";
-import { conflict } from "../../../spec/errors.ts";
 import { projectOf } from "../../../spec/names.ts";
 import { type StandbyRecord, type Volume, volumeId } from "../../../spec/volumes.ts";
 import { pooledVolumes } from "./project.ts";

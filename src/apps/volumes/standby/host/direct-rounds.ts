@@ -8,10 +8,10 @@
  */
 import { readdir } from "node:fs/promises";
 import { messageOf, unlessMissing } from "../../../../base/errors.ts";
+import { conflict, unavailable } from "../../../../records/core/service-error.ts";
 import { parsePooledPath, sortedSnapshots, subvolumePath } from "../../../replicas/core/pool-layout.ts";
 import { recordsOf } from "../../../replicas/core/volume-gate.ts";
 import { isDirectoryName } from "../../../replicas/core/volume-layout.ts";
-import { conflict, unavailable } from "../../../spec/errors.ts";
 import { projectOf } from "../../../spec/names.ts";
 import { isSameName, volumeKeyPrefix } from "../../../spec/volumes.ts";
 import type { PeerRequestOf, PeerResultOf, RequestOf } from "../../host/requests.ts";

@@ -2,9 +2,9 @@
 import { lstat, readFile, realpath } from "node:fs/promises";
 import { unlessMissing } from "../../../../base/errors.ts";
 import { jsonOrNull } from "../../../../base/json.ts";
+import { conflict, ServiceError } from "../../../../records/core/service-error.ts";
 import { pathIn } from "../../../replicas/core/pool-layout.ts";
 import type { Pools } from "../../../replicas/host/pools.ts";
-import { conflict, ServiceError } from "../../../spec/errors.ts";
 import { projectOf } from "../../../spec/names.ts";
 import { isSameName, type VolumeName, volumeId } from "../../../spec/volumes.ts";
 import { isManifest } from "../../host/requests.ts";

@@ -1,10 +1,10 @@
 /** Runs the changes of core/plan.ts as operations. Each repeats its task for as long as the change stays due. */
 import { backoffMs } from "../../../../base/backoff.ts";
+import { conflict, ServiceError } from "../../../../records/core/service-error.ts";
 import type { RunningOperation } from "../../../operations/shell/runner.ts";
 import { isDrainedHost } from "../../../services/core/member-stops.ts";
 import { projectKinds } from "../../../services/core/project-operations.ts";
 import { assertNoImageDataOn } from "../../../services/core/slots/image-data-refusals.ts";
-import { conflict, ServiceError } from "../../../spec/errors.ts";
 import { isRunning, type KeptCopy } from "../../../spec/volumes.ts";
 import { copyLike } from "../../core/commands.ts";
 import { groupOf, isLive, targetFor, usersOfAll } from "../../core/groups.ts";

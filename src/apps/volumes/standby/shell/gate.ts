@@ -3,7 +3,7 @@ import { AgentError } from "../../../../base/errors.ts";
 import { Instant } from "../../../../base/ids.ts";
 import type { Clock } from "../../../../base/ports.ts";
 import { sleep } from "../../../../base/sleep.ts";
-import { unavailable } from "../../../spec/errors.ts";
+import { unavailable } from "../../../../records/core/service-error.ts";
 import { leaseTimings, RoundBudget } from "../core/lease.ts";
 
 interface GateModules {

@@ -1,7 +1,7 @@
 /** A standby's side of the lease in ../FAILOVER.md. It gives grants to the keys that the registry names, and remembers its promises. */
 import type { Clock } from "../../../../base/ports.ts";
 import { sleep } from "../../../../base/sleep.ts";
-import { conflict } from "../../../spec/errors.ts";
+import { conflict } from "../../../../records/core/service-error.ts";
 import { leaseTimings } from "../core/lease.ts";
 import { hashOfKey } from "./keys.ts";
 import type { GrantRequest } from "./peer-ports.ts";

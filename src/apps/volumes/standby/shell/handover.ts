@@ -1,12 +1,12 @@
 /** The tasks that give a project's pooled volumes to another host. */
 
 import { repeat } from "../../../../base/repeat.ts";
+import { conflict, ServiceError } from "../../../../records/core/service-error.ts";
 import { hostName } from "../../../services/core/observe.ts";
 import { decideCancelAll } from "../../../services/core/project-commands.ts";
 import { assertNoImageDataOn } from "../../../services/core/slots/image-data-refusals.ts";
 import { fits } from "../../../services/core/slots/placement.ts";
 import { latestSpecsOf } from "../../../services/core/standby.ts";
-import { conflict, ServiceError } from "../../../spec/errors.ts";
 import {
   type Failover,
   isSameName,

@@ -1,7 +1,7 @@
 /** This host's roles in the pairs of ../FAILOVER.md. They follow the registry. Until that has been read, the previous agent's roles go on. */
 import { messageOf } from "../../../../base/errors.ts";
+import { conflict } from "../../../../records/core/service-error.ts";
 import { standbyIn } from "../../../replicas/core/volume-gate.ts";
-import { conflict } from "../../../spec/errors.ts";
 import { Grantor, type GrantReport } from "./grantor.ts";
 import { newKey } from "./keys.ts";
 import type { PairPorts, SavedPairs, SavedPrimary } from "./pair-ports.ts";

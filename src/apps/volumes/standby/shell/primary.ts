@@ -6,7 +6,7 @@ import { SerialQueue } from "../../../../base/serial-queue.ts";
 import { SharedRun } from "../../../../base/shared-run.ts";
 import { TaskLoop } from "../../../../base/task-loop.ts";
 import { within } from "../../../../base/within.ts";
-import { conflict, unavailable } from "../../../spec/errors.ts";
+import { conflict, unavailable } from "../../../../records/core/service-error.ts";
 import type { StandbyRecord } from "../../../spec/volumes.ts";
 import { Lease, leaseTimings, type Terms } from "../core/lease.ts";
 import { standbyTimings } from "../core/plan.ts";

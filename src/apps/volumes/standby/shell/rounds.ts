@@ -12,9 +12,9 @@
 import { messageOf } from "../../../../base/errors.ts";
 import { SerialQueue } from "../../../../base/serial-queue.ts";
 import { binarySizeText } from "../../../../base/size-text.ts";
+import { conflict, ServiceError } from "../../../../records/core/service-error.ts";
 import { sortedSnapshots } from "../../../replicas/core/pool-layout.ts";
 import { hostName } from "../../../services/core/observe.ts";
-import { conflict, ServiceError } from "../../../spec/errors.ts";
 import type { StandbyRecord } from "../../../spec/volumes.ts";
 import type { RequestOf } from "../../host/requests.ts";
 import type { VolumeLeader } from "../../shell/leader.ts";

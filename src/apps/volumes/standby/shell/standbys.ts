@@ -2,6 +2,7 @@
 
 import type { Readable } from "node:stream";
 import { finished } from "node:stream/promises";
+import { conflict } from "../../../../records/core/service-error.ts";
 import { isGone } from "../../../../units/core/host-state.ts";
 import { registryKeys } from "../../../../units/core/registry.ts";
 import { put } from "../../../../units/core/registry-writes.ts";
@@ -11,7 +12,6 @@ import { isDrainedHost } from "../../../services/core/member-stops.ts";
 import { hostName } from "../../../services/core/observe.ts";
 import { recordKeys } from "../../../services/core/records.ts";
 import { latestSpecsOf, settingOf } from "../../../services/core/standby.ts";
-import { conflict } from "../../../spec/errors.ts";
 import { projectOf } from "../../../spec/names.ts";
 import type { ServiceSpec } from "../../../spec/spec.ts";
 import type { FailoverObstacle } from "../../../spec/standby.ts";

@@ -3,11 +3,12 @@ import { test } from "tap";
 import { Catalog } from "../../../../../src/apps/services/core/catalog.ts";
 import { assertRepositoryUnprotected } from "../../../../../src/apps/services/core/confinement.ts";
 import { allowedSettings } from "../../../../../src/apps/spec/baseline.ts";
-import { hasProject, isProjectPattern } from "../../../../../src/apps/spec/grant.ts";
+import { hasProject } from "../../../../../src/apps/spec/grant.ts";
 import { parseImage, pushedRepository } from "../../../../../src/apps/spec/image.ts";
 import { ingressAddressKey, ingressSettingsKey } from "../../../../../src/apps/spec/ingress.ts";
 import { settingsOf } from "../../../../../src/apps/spec/replica-unit.ts";
 import { declaredSettings } from "../../../../../src/apps/spec/spec.ts";
+import { isProjectPattern } from "../../../../../src/trust/core/project-patterns.ts";
 import { deployerWorld, route, service } from "../../../../support/deployer-world.ts";
 import { spec } from "../../../../support/services-world.ts";
 

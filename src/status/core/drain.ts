@@ -16,3 +16,8 @@ export interface HostDrain {
 /** For the command and the dashboard. */
 export const undrainEffect =
   "Services with unevenly spread replicas move some back to it; volumes stay where they are.";
+
+/** Offered by hosts that follow an order to reboot, and by those whose packages ask for one. */
+export const rebootFeature = "reboot";
+
+export const rebootRequiredFeature = "reboot-required";

@@ -1,8 +1,9 @@
 /** The flags of `agent run` that follow from a data directory prepared by `agent init` or `agent join`. */
-import { type FlagName, flagGroups, type RunFlags } from "../../config/flags.ts";
-import { ConfigError } from "../../config/values.ts";
-import { clientUrlOf, peerUrlOf, votersMax } from "../core/records.ts";
-import type { HostFiles, HostSettings } from "./host-files.ts";
+
+import { ConfigError } from "../base/config-error.ts";
+import { clientUrlOf, peerUrlOf, votersMax } from "../trust/core/records.ts";
+import type { HostFiles, HostSettings } from "../trust/host/host-files.ts";
+import { type FlagName, flagGroups, type RunFlags } from "./flags.ts";
 
 /** Setting any of these could open the cluster or detach the host from it. */
 const fixed: ReadonlySet<string> = new Set([

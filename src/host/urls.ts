@@ -1,6 +1,6 @@
 /** The URLs of flags (etcd.md section 1): http, https, unix and unixs, with nothing behind the host and port. */
 import { withHost } from "../base/address-text.ts";
-import { ConfigError } from "./values.ts";
+import { ConfigError } from "../base/config-error.ts";
 
 /** Where to listen: a host name or address and a port, or the file of a unix socket. */
 export interface ListenAddress {
@@ -152,4 +152,13 @@ export function socketPath(url: string): string | null {
 function hostAndPort(url: string): { hostname: string; port: number } {
   const [, hostname, port] = /^\w+:\/\/(.*):(\d+)$/.exec(url)!;
   return { hostname: hostname!.replace(/^\[|\]$/g, ""), port: Number(port) };
+}
+
+export function isLoopback(host: string): boolean {
+  return host === "localhost" || host.startsWith("127.") || host === "::1" || host === "[::1]";
+}
+
+export function isRemoteUrl(url: string): boolean {
+  const parsed = URL.parse(url);
+  return parsed !== null && /^https?:$/.test(parsed.protocol) && !isLoopback(parsed.hostname);
 }
