@@ -138,7 +138,7 @@ function argosyPlugin(): esbuild.Plugin {
       build.onResolve({ filter: /\/lazy-module\.ts$/ }, () => ({
         path: `${root}build/runtime/lazy-module.ts`,
       }));
-      // src/api/openapi/ loads schemas on first use; fastify would load its compilers at every start, for 50 ms and 5 MB.
+      // src/store/api/openapi/ loads schemas on first use; fastify would load its compilers at every start, for 50 ms and 5 MB.
       build.onResolve({ filter: /^@fastify\/(ajv|fast-json-stringify)-compiler$/ }, ({ path }) => ({
         path,
         namespace: "argosy-no-schemas",

@@ -23,7 +23,7 @@ const hostOnly: Readonly<Record<string, string>> = {
   "cli/setup/reset.ts": "reset",
   "cli/snapshot/restore.ts": "snapshot restore",
   "host/libc.ts": "this command",
-  "storage/wal/bounded-write.ts": "this command",
+  "store/storage/wal/bounded-write.ts": "this command",
 };
 
 /** Modules below src/ with another text in the client. */

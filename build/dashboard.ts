@@ -1,4 +1,4 @@
-/** Bundles src/ui for the browser. The files become compressed assets, which src/api/dashboard.ts serves. */
+/** Bundles src/ui for the browser. The files become compressed assets, which src/store/api/dashboard.ts serves. */
 import { readFileSync, writeFileSync } from "node:fs";
 import { basename } from "node:path";
 import { gzipSync } from "node:zlib";

@@ -1,14 +1,14 @@
 /** `npm run docs`: writes docs/reference/flags.md from the flag table. A test fails while the page is out of date. */
 import { writeFileSync } from "node:fs";
+import { type Flag, flagGroups } from "../src/agent/config/flags.ts";
 import { variableOf } from "../src/cli/environment.ts";
-import { type Flag, flagGroups } from "../src/config/flags.ts";
 import { root } from "./platform.ts";
 
 export const flagReferencePath: string = `${root}docs/reference/flags.md`;
 
 const introduction = `# Flags of \`agent run\`
 
-<!-- Generated from src/config/flags.ts by \`npm run docs\`. Do not edit. -->
+<!-- Generated from src/agent/config/flags.ts by \`npm run docs\`. Do not edit. -->
 
 A flag can be set in three places. The first one that sets it wins:
 

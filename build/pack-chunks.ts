@@ -7,7 +7,7 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { rootCertificates } from "node:tls";
 import { cachedDataVersionTag, setFlagsFromString } from "node:v8";
 import { Script } from "node:vm";
-import type * as Validator from "../src/api/openapi/validator.lazy.ts";
+import type * as Validator from "../src/host/routes/schema/validator.lazy.ts";
 import type * as X509 from "../src/host/tls/x509.lazy.ts";
 import { runProgram } from "./runtime/chunk-loader.ts";
 import { withCurrentFlags } from "./runtime/code-cache.ts";

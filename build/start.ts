@@ -6,8 +6,8 @@ import { spawn } from "node:child_process";
 import { statSync } from "node:fs";
 import process from "node:process";
 import { setTimeout as delay } from "node:timers/promises";
+import type { AgentStatus } from "../src/cluster/status/document.ts";
 import { mayAdminister } from "../src/network/host/probe.ts";
-import type { AgentStatus } from "../src/status/document.ts";
 import { root } from "./platform.ts";
 import { bringUpToDate } from "./up-to-date.ts";
 

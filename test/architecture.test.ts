@@ -11,53 +11,40 @@ import { test } from "tap";
 
 const root = fileURLToPath(new URL("../", import.meta.url));
 
-/** The folders of src/, highest first. A folder may import those of later levels. `main` is src/main.ts. */
-const levels = [
-  ["main"],
-  ["cli", "ui"],
-  ["setup", "doctor"],
-  ["agent"],
-  ["upgrade"],
-  ["migrations"],
-  ["apps/alerts"],
-  ["apps/usage"],
-  ["apps/backup", "apps/ingress"],
-  ["apps/certificates"],
-  [
-    "apps/projects",
-    "apps/reboots",
-    "apps/volumes",
-    "apps/images",
-    "apps/dns",
-    "apps/balancer",
-    "apps/isolation",
-    "apps/health",
-    "apps/logs",
-    "apps/exec",
-    "apps/secrets",
-    "apps/store-access",
+/**
+ * For each folder that has parts, its parts from the highest level down. A part may import those of later levels, and none of its own
+ * level. `.` stands for the rest of the folder.
+ */
+const levels: Record<string, string[][]> = {
+  src: [
+    ["."],
+    ["cli", "ui"],
+    ["agent"],
+    ["apps"],
+    ["cluster"],
+    ["units"],
+    ["network"],
+    ["store"],
+    ["host"],
+    ["base"],
   ],
-  ["apps/runtime"],
-  ["apps/services", "apps/replicas", "apps/formats"],
-  ["apps/operations", "apps/releases", "apps/timeline"],
-  ["config", "apps/spec"],
-  ["status"],
-  ["context"],
-  ["trust"],
-  ["records"],
-  ["server", "supervisor"],
-  ["units", "network"],
-  ["client"],
-  ["api", "peer"],
-  ["storage"],
-  ["host"],
-  ["raft", "store", "http"],
-  ["previous-release"],
-  ["base"],
-];
+  "src/agent": [["."], ["config", "upgrade"], ["migrations"]],
+  "src/apps": [["monitoring"], ["traffic"], ["data"], ["replicas"], ["deploy"], ["rollout"], ["spec"]],
+  "src/apps/monitoring": [["alerts"], ["health", "logs", "usage"]],
+  "src/apps/traffic": [["ingress"], ["balancer", "certificates", "dns", "isolation"]],
+  "src/apps/data": [["backup"], ["volumes"]],
+  "src/apps/replicas": [["exec", "images", "secrets", "store-access"], ["runtime"], ["driver"]],
+  "src/apps/deploy": [["projects", "reboots"], ["services"]],
+  "src/apps/rollout": [["controller"], ["operations", "releases", "timeline"]],
+  "src/apps/spec": [["formats"], ["model"]],
+  "src/cluster": [["status"], ["."], ["trust"], ["records"]],
+  "src/units": [["supervisor"], ["."]],
+  "src/store": [["server"], ["client"], ["api", "peer"], ["storage"], ["raft", "state"]],
+  "src/base": [["previous-release"], ["."]],
+};
 
 /** Outside its own folder, a core may import only base, previous-release, the KvClient interface, the service spec and a lower `core` folder. */
-const kvInterface = "src/store/kv.ts";
+const kvInterface = "src/store/state/kv.ts";
 
 /** Packages that a core may use: pure computation, no I/O. */
 const corePackages: readonly string[] = ["@noble/hashes", "ipaddr.js"];
@@ -76,17 +63,34 @@ const worldly = [
   "globalThis",
 ];
 
-/** The folder of src/ that a file belongs to. Each folder of apps/ counts as one. */
-function folderOf(file: string): string {
-  return /^src\/((?:apps\/)?[^/.]+)/.exec(file)?.[1] ?? "";
+/** The parts that contain a file, outermost first: `src/store/raft/log.ts` is in `store` of `src`, and in `raft` of `src/store`. */
+function partsOf(file: string, folder = "src"): { path: string; level: number }[] {
+  const rows = levels[folder];
+  if (rows === undefined) return [];
+  const [first] = file.slice(folder.length + 1).split("/");
+  const isNamed = rows.flat().includes(first);
+  const isNewTopFolder = folder === "src" && file !== "src/main.ts";
+  const name = isNamed || isNewTopFolder ? first : ".";
+  const part = { path: posix.join(folder, name), level: rows.findIndex((row) => row.includes(name)) };
+  return name === "." ? [part] : [part, ...partsOf(file, part.path)];
 }
 
-function levelOf(file: string): number {
-  return levels.findIndex((folders) => folders.includes(folderOf(file)));
+/** The innermost part that contains a file, relative to src/. */
+function folderOf(file: string): string {
+  return posix.relative("src", partsOf(file).at(-1).path);
+}
+
+/** Compares the files in the outermost folder in which their parts differ. */
+function mayImport(file: string, target: string): boolean {
+  const targetParts = partsOf(target);
+  const depth = partsOf(file).findIndex(({ path }, at) => path !== targetParts[at].path);
+  return depth === -1 || partsOf(file)[depth].level < targetParts[depth].level;
 }
 
 function isCore(file: string): boolean {
-  return /^src\/(raft|store|http|migrations|previous-release|apps\/spec|.+\/core)\//.test(file);
+  return /^src\/(store\/(raft|state)|host\/http2|agent\/migrations|base\/previous-release|apps\/spec\/model|.+\/core)\//.test(
+    file,
+  );
 }
 
 /** Every specifier that the text imports, re-exports or names in a type. */
@@ -107,13 +111,13 @@ function wrongImports(file: string, text: string, dependencies: readonly string[
     const target = posix.join(posix.dirname(file), specifier);
     if (!target.startsWith("src/")) return [`${file} leaves src/ for ${specifier}`];
     const to = folderOf(target);
-    if (from !== to && levelOf(target) <= levelOf(file))
+    if (!mayImport(file, target))
       return [`${file} imports ${target}: no import may lead from ${from} to ${to}`];
     const isPure =
       to === "base" ||
-      to === "previous-release" ||
+      to === "base/previous-release" ||
       target === kvInterface ||
-      (isCore(target) && (from === to || to === "apps/spec" || target.includes("/core/")));
+      (isCore(target) && (from === to || to === "apps/spec/model" || target.includes("/core/")));
     return isCore(file) && !isPure ? [`${file} is in a core and imports ${target}`] : [];
   });
 }
@@ -173,7 +177,8 @@ const foreignVersions = /^src\/network\/core\/cni\//;
 
 /** The releases that the text names, in code or comments, by version or by commit. */
 function releasesIn(file: string, text: string): string[] {
-  if (/^src\/(migrations|previous-release)\//.test(file) || foreignVersions.test(file)) return [];
+  if (/^src\/(agent\/migrations|base\/previous-release)\//.test(file) || foreignVersions.test(file))
+    return [];
   // Other programs have versions such as 0.18.1, so the pattern takes only those that end in 0.
   const versions = /(?<![\w.])v?0\.[1-9]\d*\.0(?!\.?\d)|\brelease 0\.\d+|Before0\d/gi;
   const commits = /\b(8cc71c6|85aac27|353da77|dba3df0|d97b4a6|511b6f4)/g;
@@ -190,8 +195,10 @@ for await (const path of glob("src/**/*.{ts,tsx}", { cwd: root })) {
 
 test("every import points down the map", async (t) => {
   t.ok(sources.size > 10, "the sources were found");
-  const unknown = [...sources.keys()].filter((file) => levelOf(file) < 0);
+  const unknown = [...sources.keys()].filter((file) => partsOf(file).some(({ level }) => level < 0));
   t.same(unknown, [], "each file belongs to a folder of the map");
+  for (const stray of ["src/extra/a.ts", "src/apps/extra/a.ts", "src/apps/data/a.ts", "src/store/a.ts"])
+    t.equal(partsOf(stray).at(-1).level, -1, `${stray} would not`);
   t.same(
     [...sources].flatMap(([file, text]) => wrongImports(file, text, dependencies)),
     [],
@@ -200,39 +207,56 @@ test("every import points down the map", async (t) => {
 
 test("a wrong import is detected, whatever its form", async (t) => {
   const violations: Array<[file: string, text: string, found: RegExp]> = [
-    ["src/raft/log.ts", 'import { Store } from "../store/store.ts";', /from raft to store/],
-    ["src/raft/log.ts", 'import type { Store } from "../store/kv.ts";', /from raft to store/],
-    ["src/units/core/engine.ts", 'import {\n  a,\n  b,\n} from "../../store/mvcc.ts";', /in a core/],
-    ["src/units/core/engine.ts", 'import { Units } from "../shell/units.ts";', /in a core/],
-    ["src/units/shell/units.ts", 'await import("../../network/shell/open.ts");', /from units to network/],
-    ["src/apps/spec/diff.ts", 'import type { V } from "../services/core/records.ts";', /from apps\/spec to/],
     [
-      "src/apps/dns/shell/open.ts",
-      'import "../../balancer/shell/open.ts";',
-      /from apps\/dns to apps\/balancer/,
+      "src/store/raft/log.ts",
+      'import { Store } from "../state/store.ts";',
+      /from store\/raft to store\/state/,
     ],
     [
-      "src/apps/dns/core/resolve.ts",
-      'import { Directory } from "../../services/shell/directory.ts";',
+      "src/store/raft/log.ts",
+      'import type { Store } from "../state/kv.ts";',
+      /from store\/raft to store\/state/,
+    ],
+    ["src/units/core/engine.ts", 'import {\n  a,\n  b,\n} from "../../store/state/mvcc.ts";', /in a core/],
+    ["src/units/core/engine.ts", 'import { Units } from "../shell/units.ts";', /in a core/],
+    ["src/network/shell/a.ts", 'await import("../../units/shell/units.ts");', /from network to units/],
+    ["src/units/shell/a.ts", 'import "../supervisor/host/a.ts";', /from units to units\/supervisor/],
+    [
+      "src/apps/spec/model/a.ts",
+      'import type { V } from "../../rollout/controller/core/a.ts";',
+      /from apps\/spec\/model to/,
+    ],
+    [
+      "src/apps/traffic/dns/open.ts",
+      'import "../balancer/open.ts";',
+      /from apps\/traffic\/dns to apps\/traffic\/balancer/,
+    ],
+    [
+      "src/apps/traffic/dns/core/a.ts",
+      'import { A } from "../../../rollout/controller/shell/a.ts";',
       /in a core/,
     ],
-    ["src/apps/spec/spec.ts", 'import { readFile } from "node:fs";', /in a core/],
-    ["src/store/apply.ts", 'export * from "../storage/level/level.ts";', /from store to storage/],
-    ["src/host/clock.ts", 'import "../api/listener.ts";', /from host to api/],
-    ["src/base/ids.ts", 'type T = import("../raft/entry.ts").Entry;', /from base to raft/],
+    ["src/apps/spec/model/spec.ts", 'import { readFile } from "node:fs";', /in a core/],
+    [
+      "src/store/state/apply.ts",
+      'export * from "../storage/level/level.ts";',
+      /from store\/state to store\/storage/,
+    ],
+    ["src/host/clock.ts", 'import "../store/api/listener.ts";', /from host to store\/api/],
+    ["src/base/ids.ts", 'type T = import("../store/raft/entry.ts").Entry;', /from base to store\/raft/],
     ["src/agent/agent.ts", 'import { notes } from "../../../shared/notes.ts";', /leaves src/],
     ["src/network/core/diff.ts", 'import { isIP } from "node:net";', /in a core/],
     ["src/host/a.ts", 'import fs from "fs";', /without node:/],
     ["src/units/core/a.ts", 'import pino from "pino";', /in a core/],
-    ["src/api/a.ts", 'import { test } from "tap";', /not in build\/bundled\/package.json/],
+    ["src/store/api/a.ts", 'import { test } from "tap";', /not in build\/bundled\/package.json/],
   ];
   for (const [file, text, found] of violations)
     t.match(wrongImports(file, text, dependencies), [found], text);
 
   const fine: Array<[file: string, text: string]> = [
-    ["src/units/core/registry.ts", 'import type { KvClient } from "../../store/kv.ts";'],
-    ["src/storage/level/db.ts", 'import { Level } from "level";'],
-    ["src/api/v3/kv.ts", 'import { decodePut } from "../../store/wire/messages.ts";'],
+    ["src/units/core/registry.ts", 'import type { KvClient } from "../../store/state/kv.ts";'],
+    ["src/store/storage/level/db.ts", 'import { Level } from "level";'],
+    ["src/store/api/v3/kv.ts", 'import { decodePut } from "../../state/wire/messages.ts";'],
   ];
   for (const [file, text] of fine) t.same(wrongImports(file, text, dependencies), [], text);
 });
@@ -312,8 +336,8 @@ test("only the migrations and the code for the previous release name a release",
   ];
   for (const text of violations) {
     t.equal(releasesIn("src/cli/a.ts", text).length, 1, text);
-    t.same(releasesIn("src/migrations/001-a.ts", text), []);
-    t.same(releasesIn("src/previous-release/a.ts", text), []);
+    t.same(releasesIn("src/agent/migrations/001-a.ts", text), []);
+    t.same(releasesIn("src/base/previous-release/a.ts", text), []);
   }
   t.same(releasesIn("src/cli/a.ts", 'const a = ["10.5.0.0/16", "0.0.0.0", "etcd 3.5.0", 0.5];'), []);
 });

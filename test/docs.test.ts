@@ -93,7 +93,7 @@ test("source files named in the docs exist", async (t) => {
     ),
     [],
   );
-  t.same(missingSources("README.md", "`config/flags.ts` `config/no.ts`"), ["config/no.ts"]);
+  t.same(missingSources("README.md", "`agent/config/flags.ts` `config/no.ts`"), ["config/no.ts"]);
 });
 
 test("pages and specification sections cited in the code exist", async (t) => {

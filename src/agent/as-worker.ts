@@ -1,9 +1,9 @@
 /** `--discovery-fallback proxy`: who comes when all places of the new cluster are taken serves its clients as a worker. */
 import type { Logger } from "../base/ports.ts";
-import type { AgentConfig } from "../config/config.ts";
-import { BootstrapError } from "../server/bootstrap/errors.ts";
-import { memberAsker } from "../server/membership/ask-member.ts";
-import type { Bootstrap } from "../server/options.ts";
+import { BootstrapError } from "../store/server/bootstrap/errors.ts";
+import { memberAsker } from "../store/server/membership/ask-member.ts";
+import type { Bootstrap } from "../store/server/options.ts";
+import type { AgentConfig } from "./config/config.ts";
 
 /** The configuration to go on with after this failure; null if it is none of that kind, or no member tells its client URLs. */
 export async function asWorker(

@@ -1,7 +1,7 @@
 /** Rejects the requests that cannot succeed with `--etcd-endpoints`. */
 import type { FastifyReply, FastifyRequest } from "fastify";
-import { AgentApiError, replyWithError } from "../api/argosy-errors.ts";
-import { externalEtcdProblem, type Feature } from "../apps/spec/external-etcd.ts";
+import { externalEtcdProblem, type Feature } from "../apps/spec/model/external-etcd.ts";
+import { AgentApiError, replyWithError } from "../host/routes/argosy-errors.ts";
 
 /**
  * By method and path, because such an agent does not register some of these routes, and relays all of /v2 to etcd. The lists of routes,

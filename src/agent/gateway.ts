@@ -1,11 +1,11 @@
 import type { FastifyInstance } from "fastify";
-import { Access } from "../api/gateway/access.ts";
-import { Gateway } from "../api/gateway/gateway.ts";
-import { accessPlugin, gatewayPlugin } from "../api/gateway/plugin.ts";
-import type { GrpcMethods, GrpcObserver } from "../api/transport/grpc-method.ts";
 import type { Clock, Logger } from "../base/ports.ts";
 import type { TurnBudget } from "../base/turn-budget.ts";
-import { type AgentConfig, receiveLimit } from "../config/config.ts";
+import { Access } from "../store/api/gateway/access.ts";
+import { Gateway } from "../store/api/gateway/gateway.ts";
+import { accessPlugin, gatewayPlugin } from "../store/api/gateway/plugin.ts";
+import type { GrpcMethods, GrpcObserver } from "../store/api/transport/grpc-method.ts";
+import { type AgentConfig, receiveLimit } from "./config/config.ts";
 
 /** Who may use the HTTP side. The names under which the other agents know this one are its own, whatever the whitelist says. */
 export function accessOf({

@@ -1,11 +1,11 @@
 /** The memory budget of an agent or a proxy, and its metrics. */
 
-import type { MetricRegistry } from "../api/ops/metric-registry.ts";
-import { samples } from "../api/ops/metric-text.ts";
-import { grpcReceiveBytesMax } from "../api/transport/direct-grpc-server.ts";
 import type { Clock, Logger } from "../base/ports.ts";
-import { type AgentConfig, receiveLimit } from "../config/config.ts";
 import { MemoryGuard } from "../host/memory-guard.ts";
+import type { MetricRegistry } from "../store/api/ops/metric-registry.ts";
+import { samples } from "../store/api/ops/metric-text.ts";
+import { grpcReceiveBytesMax } from "../store/api/transport/direct-grpc-server.ts";
+import { type AgentConfig, receiveLimit } from "./config/config.ts";
 
 export function openMemory(
   config: AgentConfig,

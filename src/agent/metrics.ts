@@ -1,16 +1,16 @@
 /** What this agent counts: the process from the start, the raft member once there is one (docs/reference/metrics.md). */
 
-import { type HealthObserver, healthMetrics } from "../api/ops/health-metrics.ts";
-import type { Histogram } from "../api/ops/histogram.ts";
-import { MetricRegistry } from "../api/ops/metric-registry.ts";
-import { processMetrics } from "../api/ops/process-metrics.ts";
 import type { Clock } from "../base/ports.ts";
 import type { Scope } from "../base/scope.ts";
 import { networkMetrics, type OverlayFacts } from "../network/api/network-metrics.ts";
 import { tunnelMetrics } from "../network/api/tunnel-metrics.ts";
 import type { OpenNetwork } from "../network/shell/open.ts";
-import { type ServerMeters, serverMeters } from "../server/maintenance/server-meters.ts";
-import type { Server } from "../server/server-types.ts";
+import { type HealthObserver, healthMetrics } from "../store/api/ops/health-metrics.ts";
+import type { Histogram } from "../store/api/ops/histogram.ts";
+import { MetricRegistry } from "../store/api/ops/metric-registry.ts";
+import { processMetrics } from "../store/api/ops/process-metrics.ts";
+import { type ServerMeters, serverMeters } from "../store/server/maintenance/server-meters.ts";
+import type { Server } from "../store/server/server-types.ts";
 import { peerMetrics, serverMetrics, storeMetrics } from "./server-metrics.ts";
 
 /** Bytes that went over the gRPC connections of clients. */

@@ -1,14 +1,14 @@
 /** The overlay of this agent. It starts last, so the parts that show or use it get this object before. */
 import type { Clock, Logger, Random } from "../base/ports.ts";
 import type { Scope } from "../base/scope.ts";
-import type { AgentConfig } from "../config/config.ts";
-import type { OverlayListener } from "../context/context.ts";
+import type { OverlayListener } from "../cluster/context.ts";
 import { PeerPings } from "../network/shell/check/peer-pings.ts";
 import { openCni } from "../network/shell/cni/open.ts";
 import type { NetworkModule } from "../network/shell/module.ts";
 import { absentNetwork, type OpenNetwork, openNetwork } from "../network/shell/open.ts";
 import { NetworkOperator } from "../network/shell/operator.ts";
-import type { KvClient } from "../store/kv.ts";
+import type { KvClient } from "../store/state/kv.ts";
+import type { AgentConfig } from "./config/config.ts";
 import type { MetricsOfAgent } from "./metrics.ts";
 
 interface NetworkModules {

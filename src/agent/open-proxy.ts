@@ -3,29 +3,29 @@
  * once (shared-kv.ts); with a namespace they see a part of the keys (namespaced-kv.ts).
  */
 
-import { clientHttp } from "../api/client-http.ts";
-import { ClientListener } from "../api/listener.ts";
-import { grpcMetrics } from "../api/ops/grpc-metrics.ts";
-import { opsPlugin } from "../api/ops/plugin.ts";
-import { DirectGrpcServer } from "../api/transport/direct-grpc-server.ts";
-import type { GrpcMethods } from "../api/transport/grpc-method.ts";
-import { gateElsewhere } from "../api/v3/gate.ts";
-import { clusterMemberList } from "../api/v3/member.ts";
-import { v3Methods } from "../api/v3/methods.ts";
 import type { Clock, Logger } from "../base/ports.ts";
 import { openInScope, type Scope } from "../base/scope.ts";
-import { NamespacedKv } from "../client/proxy/namespaced-kv.ts";
-import { ProxyList } from "../client/proxy/proxy-list.ts";
-import { serverMetrics } from "../client/proxy/server-metrics.ts";
-import { SharedKv } from "../client/proxy/shared-kv.ts";
-import { connectionsMax } from "../config/limits.ts";
-import { assertTlsUsable, openClientTls } from "../config/open-tls.ts";
-import type { ProxyConfig } from "../config/proxy.ts";
-import { verifiesAllClients } from "../config/tls.ts";
 import { ownOpenFilesMax } from "../host/open-files.ts";
 import { dialing } from "../host/tls/dialing.ts";
-import type { KvClient } from "../store/kv.ts";
-import { Member, type MemberListResponse } from "../store/wire/messages.ts";
+import { clientHttp } from "../store/api/client-http.ts";
+import { ClientListener } from "../store/api/listener.ts";
+import { grpcMetrics } from "../store/api/ops/grpc-metrics.ts";
+import { opsPlugin } from "../store/api/ops/plugin.ts";
+import { DirectGrpcServer } from "../store/api/transport/direct-grpc-server.ts";
+import type { GrpcMethods } from "../store/api/transport/grpc-method.ts";
+import { gateElsewhere } from "../store/api/v3/gate.ts";
+import { clusterMemberList } from "../store/api/v3/member.ts";
+import { v3Methods } from "../store/api/v3/methods.ts";
+import { NamespacedKv } from "../store/client/proxy/namespaced-kv.ts";
+import { ProxyList } from "../store/client/proxy/proxy-list.ts";
+import { serverMetrics } from "../store/client/proxy/server-metrics.ts";
+import { SharedKv } from "../store/client/proxy/shared-kv.ts";
+import type { KvClient } from "../store/state/kv.ts";
+import { Member, type MemberListResponse } from "../store/state/wire/messages.ts";
+import { connectionsMax } from "./config/limits.ts";
+import { assertTlsUsable, openClientTls } from "./config/open-tls.ts";
+import type { ProxyConfig } from "./config/proxy.ts";
+import { verifiesAllClients } from "./config/tls.ts";
 import { accessOf, registerGateway } from "./gateway.ts";
 import { openMemory } from "./memory.ts";
 import { MetricsOfAgent } from "./metrics.ts";

@@ -1,16 +1,16 @@
 /** The operator's endpoints of this agent (etcd.md section 13): what they ask, and the listeners for monitoring alone. */
 
 import fastify, { type FastifyInstance } from "fastify";
-import { ClientListener, type ListenAddress, type TlsFront } from "../api/listener.ts";
-import type { AlarmName } from "../api/ops/health.ts";
-import { monitorPlugin, type OpsModules } from "../api/ops/plugin.ts";
-import { DirectGrpcServer } from "../api/transport/direct-grpc-server.ts";
-import type { GrpcServer } from "../api/transport/grpc-server.ts";
 import type { MemoryBudget } from "../base/memory-budget.ts";
 import type { Clock, Logger } from "../base/ports.ts";
-import type { Server } from "../server/server-types.ts";
-import type { KvClient } from "../store/kv.ts";
-import { AlarmType } from "../store/wire/admin-messages.ts";
+import { ClientListener, type ListenAddress, type TlsFront } from "../store/api/listener.ts";
+import type { AlarmName } from "../store/api/ops/health.ts";
+import { monitorPlugin, type OpsModules } from "../store/api/ops/plugin.ts";
+import { DirectGrpcServer } from "../store/api/transport/direct-grpc-server.ts";
+import type { GrpcServer } from "../store/api/transport/grpc-server.ts";
+import type { Server } from "../store/server/server-types.ts";
+import type { KvClient } from "../store/state/kv.ts";
+import { AlarmType } from "../store/state/wire/admin-messages.ts";
 import type { MetricsOfAgent } from "./metrics.ts";
 
 const alarmNames: ReadonlyMap<number, AlarmName> = new Map([

@@ -1,14 +1,14 @@
 /** Applies the `permission` of the route declarations, on a cluster that was not created by `agent init`. An undeclared route needs root. */
 import type { IncomingMessage } from "node:http";
 import type { FastifyReply, FastifyRequest, onRequestHookHandler } from "fastify";
-import { isReading } from "../api/core/access.ts";
-import type { Caller } from "../api/dashboard.ts";
-import type { HttpGuard, HttpKeys, HttpNeed, HttpVerdict } from "../api/http-guard.ts";
-import { recheckWith } from "../api/upgrades.ts";
 import { registryPrefix } from "../base/agent-keys.ts";
 import { prefixEnd, utf8 } from "../base/bytes.ts";
+import { isReading } from "../host/routes/core/access.ts";
+import { recheckWith } from "../host/routes/upgrades.ts";
 import { networkConfigKey } from "../network/api/network-config.ts";
-import { relayedHeader } from "../store/kv.ts";
+import type { Caller } from "../store/api/dashboard.ts";
+import type { HttpGuard, HttpKeys, HttpNeed, HttpVerdict } from "../store/api/http-guard.ts";
+import { relayedHeader } from "../store/state/kv.ts";
 import { fleetUrls } from "../units/api/fleet-routes.ts";
 import { routeAccess } from "./routes.ts";
 

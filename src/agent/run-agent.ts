@@ -5,7 +5,6 @@ import { AssertionFailure } from "../base/assert.ts";
 import { ConfigError } from "../base/config-error.ts";
 import { AgentError, messageOf } from "../base/errors.ts";
 import { printableLines } from "../base/printable.ts";
-import type { AgentConfig } from "../config/config.ts";
 import { SystemRandom, systemClock } from "../host/clock.ts";
 import { paceCollector } from "../host/collector.ts";
 import { CompilerPace } from "../host/compiler.ts";
@@ -19,6 +18,7 @@ import { unblockSigusr1 } from "../host/unblock-signal.ts";
 import { notifyReady } from "../units/systemd/notify.ts";
 import { type Agent, type AgentModules, startAgent } from "./agent.ts";
 import { asWorker } from "./as-worker.ts";
+import type { AgentConfig } from "./config/config.ts";
 
 /** Something to say as soon as there is a log. */
 export interface Remark {

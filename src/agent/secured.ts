@@ -1,4 +1,4 @@
-/** The parts of an agent's start that only a host of a secured cluster has (trust/DESIGN.md). */
+/** The parts of an agent's start that only a host of a secured cluster has (cluster/trust/DESIGN.md). */
 import { mkdirSync, rmSync, symlinkSync } from "node:fs";
 import { dirname } from "node:path";
 import { assert } from "../base/assert.ts";
@@ -7,23 +7,23 @@ import { errnoOf } from "../base/errors.ts";
 import { lazy } from "../base/lazy.ts";
 import type { Clock, Logger } from "../base/ports.ts";
 import type { Scope } from "../base/scope.ts";
-import { RemoteKv } from "../client/remote-kv.ts";
+import { TrustError } from "../cluster/trust/core/errors.ts";
+import { clientUrlOf, type HostRole } from "../cluster/trust/core/records.ts";
+import { HostFiles } from "../cluster/trust/host/host-files.ts";
+import { secureServer } from "../cluster/trust/secured-server.ts";
+import { secureWorker } from "../cluster/trust/secured-worker.ts";
+import type { Security, SecurityModules } from "../cluster/trust/security.ts";
+import { Connections } from "../cluster/trust/shell/connections.ts";
+import { enroll } from "../cluster/trust/shell/enroll.ts";
+import { RecordStore } from "../cluster/trust/shell/record-store.ts";
+import { RevokedServers } from "../cluster/trust/shell/revoked-servers.ts";
+import { moveLeadership } from "../cluster/trust/shell/witness.ts";
 import { isLocalAddress } from "../host/port-probe.ts";
 import type { Dialing } from "../host/tls/dialing.ts";
 import type { TlsPolicy } from "../host/tls/tls-port.ts";
-import type { Server } from "../server/server-types.ts";
-import type { KvClient } from "../store/kv.ts";
-import { TrustError } from "../trust/core/errors.ts";
-import { clientUrlOf, type HostRole } from "../trust/core/records.ts";
-import { HostFiles } from "../trust/host/host-files.ts";
-import { secureServer } from "../trust/secured-server.ts";
-import { secureWorker } from "../trust/secured-worker.ts";
-import type { Security, SecurityModules } from "../trust/security.ts";
-import { Connections } from "../trust/shell/connections.ts";
-import { enroll } from "../trust/shell/enroll.ts";
-import { RecordStore } from "../trust/shell/record-store.ts";
-import { RevokedServers } from "../trust/shell/revoked-servers.ts";
-import { moveLeadership } from "../trust/shell/witness.ts";
+import { RemoteKv } from "../store/client/remote-kv.ts";
+import type { Server } from "../store/server/server-types.ts";
+import type { KvClient } from "../store/state/kv.ts";
 
 export interface SecuredStart {
   readonly peerPolicy: TlsPolicy;
@@ -122,7 +122,7 @@ function followRole(
     if (server?.shell.role === "leader") await moveLeadership(new RecordStore(server, modules.clock), server);
   };
   const ownRole = lazy(async () => {
-    const { OwnRole } = await import("../trust/shell/own-role.ts");
+    const { OwnRole } = await import("../cluster/trust/shell/own-role.ts");
     return new OwnRole({ ...modules, stepDown, signal: modules.scope.signal });
   });
   if (modules.files.isChangingRole()) void ownRole();

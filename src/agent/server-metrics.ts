@@ -1,11 +1,11 @@
 /** The metrics that are read from a server at each scrape (etcd.md section 16). Each read must be cheap. */
 
-import type { Labels } from "../api/ops/histogram.ts";
-import type { MetricRegistry } from "../api/ops/metric-registry.ts";
 import { hex } from "../base/ids.ts";
-import type { PeerTrafficNow } from "../peer/traffic.ts";
-import type { ServerMeters } from "../server/maintenance/server-meters.ts";
-import type { Server } from "../server/server-types.ts";
+import type { Labels } from "../store/api/ops/histogram.ts";
+import type { MetricRegistry } from "../store/api/ops/metric-registry.ts";
+import type { PeerTrafficNow } from "../store/peer/traffic.ts";
+import type { ServerMeters } from "../store/server/maintenance/server-meters.ts";
+import type { Server } from "../store/server/server-types.ts";
 
 type Register = (name: string, help: string, read: () => number | boolean) => void;
 

@@ -1,26 +1,26 @@
 /** Connects the guard of a cluster started with flags to the store, the other members and the client port. */
 import type { FastifyRequest, onRequestHookHandler } from "fastify";
-import { AgentApiError, replyWithError } from "../api/argosy-errors.ts";
-import { anonymous } from "../api/v3/gate.ts";
 import { registryPrefix } from "../base/agent-keys.ts";
 import { prefixEnd, utf8 } from "../base/bytes.ts";
 import { hex, MemberId } from "../base/ids.ts";
 import { jsonOrNull } from "../base/json.ts";
 import { type Clock, silent } from "../base/ports.ts";
 import type { Scope } from "../base/scope.ts";
-import { RemoteKv } from "../client/remote-kv.ts";
-import type { AgentConfig } from "../config/config.ts";
-import { openAddressesOf, openPeerAddressesOf } from "../config/open-addresses.ts";
+import { readOpenPorts } from "../cluster/trust/core/open-ports.ts";
+import { StoreGuard, type StoreMember } from "../cluster/trust/shell/store-guard.ts";
 import { callAgent, type PassHolder, StatusError, TransportError } from "../host/agent-client.ts";
+import { AgentApiError, replyWithError } from "../host/routes/argosy-errors.ts";
 import { clientTlsOptions } from "../host/tls/client-tls.ts";
 import type { Dialing } from "../host/tls/dialing.ts";
 import { isLoopback } from "../host/urls.ts";
-import { guestName } from "../server/auth/v2-callers.ts";
-import type { Server } from "../server/server-types.ts";
-import { type KvClient, KvError } from "../store/kv.ts";
-import { PermissionType } from "../store/wire/admin-messages.ts";
-import { readOpenPorts } from "../trust/core/open-ports.ts";
-import { StoreGuard, type StoreMember } from "../trust/shell/store-guard.ts";
+import { anonymous } from "../store/api/v3/gate.ts";
+import { RemoteKv } from "../store/client/remote-kv.ts";
+import { guestName } from "../store/server/auth/v2-callers.ts";
+import type { Server } from "../store/server/server-types.ts";
+import { type KvClient, KvError } from "../store/state/kv.ts";
+import { PermissionType } from "../store/state/wire/admin-messages.ts";
+import type { AgentConfig } from "./config/config.ts";
+import { openAddressesOf, openPeerAddressesOf } from "./config/open-addresses.ts";
 import type { StoreOfAgent } from "./store.ts";
 
 interface Modules extends StoreOfAgent {

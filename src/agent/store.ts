@@ -1,21 +1,21 @@
 /** Opens the store: a Raft member on a server, and a remote client elsewhere. */
 import type { Clock, Logger } from "../base/ports.ts";
 import type { Scope } from "../base/scope.ts";
-import { fromRandomStart } from "../client/connections.ts";
-import { RemoteKv } from "../client/remote-kv.ts";
-import { storeProblem } from "../client/store-problem.ts";
-import { UncertifiedRelay } from "../client/uncertified-relay.ts";
-import type { AgentConfig } from "../config/config.ts";
 import type { Dialing } from "../host/tls/dialing.ts";
 import { isTls } from "../host/urls.ts";
-import { openServer } from "../server/server.ts";
-import type { Server } from "../server/server-types.ts";
-import type { AdminClient } from "../store/admin.ts";
-import type { KvClient } from "../store/kv.ts";
+import { fromRandomStart } from "../store/client/connections.ts";
+import { RemoteKv } from "../store/client/remote-kv.ts";
+import { storeProblem } from "../store/client/store-problem.ts";
+import { UncertifiedRelay } from "../store/client/uncertified-relay.ts";
+import { openServer } from "../store/server/server.ts";
+import type { Server } from "../store/server/server-types.ts";
+import type { AdminClient } from "../store/state/admin.ts";
+import type { KvClient } from "../store/state/kv.ts";
 import { KvElection } from "../units/shell/kv-election.ts";
 import { MemberLeaderLocator, RemoteLeaderLocator } from "../units/shell/leader-locator.ts";
 import { isUnreachable } from "../units/shell/peer-http.ts";
 import type { LeaderLocator } from "../units/shell/ports.ts";
+import type { AgentConfig } from "./config/config.ts";
 import type { MetricsOfAgent } from "./metrics.ts";
 
 export interface StoreOfAgent {

@@ -1,28 +1,28 @@
 /** The subsystems on top of the store and the network, in the order in which they are opened. */
 
-import { openAlerts } from "../apps/alerts/open.ts";
-import { openBackups } from "../apps/backup/open.ts";
-import { openBalancer } from "../apps/balancer/open.ts";
-import { openCertificates } from "../apps/certificates/open.ts";
-import { openDns } from "../apps/dns/open.ts";
-import { openSessions } from "../apps/exec/open.ts";
-import { openHealth } from "../apps/health/open.ts";
-import { openImages } from "../apps/images/open.ts";
-import { openIngress, openIngressUnit } from "../apps/ingress/open.ts";
-import { openIsolation } from "../apps/isolation/open.ts";
-import { openLogs } from "../apps/logs/open.ts";
-import { openProjects } from "../apps/projects/open.ts";
-import { openReboots } from "../apps/reboots/open.ts";
-import { openRuntime } from "../apps/runtime/open.ts";
-import { openSecrets, serveSecrets } from "../apps/secrets/open.ts";
-import { openServices } from "../apps/services/open.ts";
-import { openStoreAccess } from "../apps/store-access/open.ts";
-import { openTimeline } from "../apps/timeline/open.ts";
-import { openUsage } from "../apps/usage/open.ts";
-import { openVolumes } from "../apps/volumes/open.ts";
-import type { AgentContext } from "../context/context.ts";
-import { openUpgrades } from "../upgrade/open.ts";
-import { openFormat } from "../upgrade/open-format.ts";
+import { openBackups } from "../apps/data/backup/open.ts";
+import { openVolumes } from "../apps/data/volumes/open.ts";
+import { openProjects } from "../apps/deploy/projects/open.ts";
+import { openReboots } from "../apps/deploy/reboots/open.ts";
+import { openServices } from "../apps/deploy/services/open.ts";
+import { openAlerts } from "../apps/monitoring/alerts/open.ts";
+import { openHealth } from "../apps/monitoring/health/open.ts";
+import { openLogs } from "../apps/monitoring/logs/open.ts";
+import { openUsage } from "../apps/monitoring/usage/open.ts";
+import { openSessions } from "../apps/replicas/exec/open.ts";
+import { openImages } from "../apps/replicas/images/open.ts";
+import { openRuntime } from "../apps/replicas/runtime/open.ts";
+import { openSecrets, serveSecrets } from "../apps/replicas/secrets/open.ts";
+import { openStoreAccess } from "../apps/replicas/store-access/open.ts";
+import { openTimeline } from "../apps/rollout/timeline/open.ts";
+import { openBalancer } from "../apps/traffic/balancer/open.ts";
+import { openCertificates } from "../apps/traffic/certificates/open.ts";
+import { openDns } from "../apps/traffic/dns/open.ts";
+import { openIngress, openIngressUnit } from "../apps/traffic/ingress/open.ts";
+import { openIsolation } from "../apps/traffic/isolation/open.ts";
+import type { AgentContext } from "../cluster/context.ts";
+import { openUpgrades } from "./upgrade/open.ts";
+import { openFormat } from "./upgrade/open-format.ts";
 
 /** A row that needs the result of a later one is a type error. */
 class Composition<Opened> {

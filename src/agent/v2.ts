@@ -1,19 +1,19 @@
 /** The v2 API of this agent: over its own member, or passed on to who has one (etcd.md 14). */
 import type { FastifyInstance } from "fastify";
-import { rawRoute } from "../api/ops/go-text.ts";
-import { Keys } from "../api/v2/keys.ts";
-import { KeysStatistics } from "../api/v2/keys-statistics.ts";
-import { v2Plugin } from "../api/v2/plugin.ts";
 import { hex, MemberId } from "../base/ids.ts";
 import type { Clock, Logger } from "../base/ports.ts";
-import { certificateRequired, type UncertifiedRelay } from "../client/uncertified-relay.ts";
-import type { AgentConfig } from "../config/config.ts";
 import { HttpRelay } from "../host/http-relay.ts";
 import type { Dialing } from "../host/tls/dialing.ts";
-import { statsOf } from "../server/kv/v2-stats.ts";
-import type { Server } from "../server/server-types.ts";
-import { relayedHeader } from "../store/kv.ts";
+import { rawRoute } from "../store/api/ops/go-text.ts";
+import { Keys } from "../store/api/v2/keys.ts";
+import { KeysStatistics } from "../store/api/v2/keys-statistics.ts";
+import { v2Plugin } from "../store/api/v2/plugin.ts";
+import { certificateRequired, type UncertifiedRelay } from "../store/client/uncertified-relay.ts";
+import { statsOf } from "../store/server/kv/v2-stats.ts";
+import type { Server } from "../store/server/server-types.ts";
+import { relayedHeader } from "../store/state/kv.ts";
 import { certificateUserOf } from "./certificate-user.ts";
+import type { AgentConfig } from "./config/config.ts";
 
 export interface V2OfAgent {
   /** Ends requests that wait; before the port closes. */

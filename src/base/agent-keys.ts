@@ -3,7 +3,7 @@
 /** fleet's default; ends in a slash. */
 export const registryPrefix = "/_coreos.com/fleet/";
 
-/** Holds the digest of the token by which that machine's agent authenticates to the others (server/auth/store-pass.ts). */
+/** Holds the digest of the token by which that machine's agent authenticates to the others (store/server/auth/store-pass.ts). */
 export function agentTokenKey(machine: string): string {
   return `${registryPrefix}pass/${machine}`;
 }

@@ -3,7 +3,7 @@
  * it one migration at a time (docs/internals/format-cluster.md). New behaviour asks only whether it is at least N.
  */
 
-/** Each has the migration of its number in src/migrations. A store without the key has format 0. */
+/** Each has the migration of its number in src/agent/migrations. A store without the key has format 0. */
 export const formats = {
   /** Every volume and replica has a slot. */
   slots: 1,

@@ -9,19 +9,19 @@ import { pipeline } from "node:stream";
 import type { ConnectionOptions } from "node:tls";
 import { urlToHttpOptions } from "node:url";
 import type { Api } from "../agent/routes.ts";
-import { failoverHeader } from "../api/core/failover.ts";
+import { localUrl } from "../base/address-text.ts";
+import { AgentError, errnoOf } from "../base/errors.ts";
+import { SerialQueue } from "../base/serial-queue.ts";
+import { userAgent } from "../base/version.ts";
+import type { secureRequest } from "../host/http-request.ts";
+import { failoverHeader } from "../host/routes/core/failover.ts";
 import {
   type Input,
   type InputArguments,
   type ParamsOf,
   type RouteKey,
   requestOf,
-} from "../api/core/request.ts";
-import { localUrl } from "../base/address-text.ts";
-import { AgentError, errnoOf } from "../base/errors.ts";
-import { SerialQueue } from "../base/serial-queue.ts";
-import { userAgent } from "../base/version.ts";
-import type { secureRequest } from "../host/http-request.ts";
+} from "../host/routes/core/request.ts";
 import { type Access, startAdvice } from "./cluster-kind.ts";
 import type { CommandTls } from "./context/client-tls.ts";
 import { CliError, usageError } from "./errors.ts";

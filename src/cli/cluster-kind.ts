@@ -1,5 +1,5 @@
 /** How a command reaches its cluster. It decides which advice helps: a cluster created by `agent init` is not started with `agent run`. */
-import { defaultAdminSocket } from "../config/admin-socket.ts";
+import { defaultAdminSocket } from "../agent/config/admin-socket.ts";
 import type { Arguments } from "./command.ts";
 import type { Terminal } from "./terminal.ts";
 

@@ -2,14 +2,14 @@
 
 import { accessSync, constants, existsSync } from "node:fs";
 import { join } from "node:path";
-import { defaultAdminSocket } from "../config/admin-socket.ts";
+import { defaultAdminSocket } from "../agent/config/admin-socket.ts";
+import type { Issued } from "../cluster/trust/core/messages.ts";
 import { readOrEmpty } from "../host/read-file.ts";
-import { serviceMark } from "../setup/core/service-unit.ts";
-import type { Issued } from "../trust/core/messages.ts";
 import type { Arguments } from "./command.ts";
 import { currentContext, existingContext } from "./context/contexts.ts";
 import { readCredentials, variablePath } from "./context/credentials-file.ts";
 import { CliError, unusableFile } from "./errors.ts";
+import { serviceMark } from "./setup/procedures/core/service-unit.ts";
 import type { Terminal } from "./terminal.ts";
 
 export interface Connection {

@@ -1,7 +1,7 @@
 /** What a command can fail with. The message is the one line that the user reads; the code decides the exit code. */
 
 import { AgentError } from "../base/errors.ts";
-import type { SpecLocation } from "../records/core/service-error.ts";
+import type { SpecLocation } from "../cluster/records/core/service-error.ts";
 
 export type CliErrorDetail =
   /** The command line cannot be understood. Exit code 2; nothing was sent. */

@@ -1,10 +1,10 @@
 /** From a command line to the store's gRPC API, for what the plain HTTP API does not have: members and snapshots. */
 
 import { silent } from "../base/ports.ts";
-import { RemoteKv } from "../client/remote-kv.ts";
 import { systemClock } from "../host/clock.ts";
-import { type CallOptions, KvError } from "../store/kv.ts";
-import { behindAdvice, serverBehind } from "../store/wire/status.ts";
+import { RemoteKv } from "../store/client/remote-kv.ts";
+import { type CallOptions, KvError } from "../store/state/kv.ts";
+import { behindAdvice, serverBehind } from "../store/state/wire/status.ts";
 import { endpointsOf, unreachable } from "./client.ts";
 import { accessOf } from "./cluster-kind.ts";
 import type { Arguments } from "./command.ts";

@@ -12,7 +12,7 @@ export function allValues(words: readonly string[], names: readonly string[]): s
 /** The line with `--iface a --iface b` as `--iface=a b`, where the first one stood. */
 export async function withRepeatsJoined(words: readonly string[]): Promise<readonly string[]> {
   if (!words.some((word) => word.startsWith("--"))) return words;
-  const { flagTable } = await import("../config/flags.ts");
+  const { flagTable } = await import("../agent/config/flags.ts");
   // No other command uses one of these names for a flag that cannot be repeated.
   const repeatable = new Set(
     Object.entries(flagTable).flatMap(([name, [, , details]]) => (details?.repeatable ? [name] : [])),

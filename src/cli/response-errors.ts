@@ -1,9 +1,9 @@
 /** Turns the agent's error responses into the errors that commands print. */
 import { setTimeout as sleep } from "node:timers/promises";
-import type { RouteKey } from "../api/core/request.ts";
 import { jsonOrNull } from "../base/json.ts";
 import { agentVersion } from "../base/version.ts";
-import type { SpecLocation } from "../records/core/service-error.ts";
+import type { SpecLocation } from "../cluster/records/core/service-error.ts";
+import type { RouteKey } from "../host/routes/core/request.ts";
 import type { Access } from "./cluster-kind.ts";
 import { CliError, failure } from "./errors.ts";
 
@@ -60,7 +60,7 @@ export function errorOf(
   const body = jsonOrNull(text);
   if (body === null) return notAnAgent(endpoint);
   const error: string | ErrorBody | null | undefined = body.error;
-  // The peer port's form (peer/http-answer.ts).
+  // The peer port's form (store/peer/http-answer.ts).
   if (typeof error === "string" && (status === 404 || status === 400)) return notAClientPort(endpoint);
   const { code, message, reason, at }: ErrorBody = (typeof error === "object" && error) || {};
   const said = typeof message === "string" && message !== "" ? withVersionAdvice(message) : null;

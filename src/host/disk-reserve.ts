@@ -36,7 +36,7 @@ export class DiskReserveError extends Error {
 const bytesPerMs = 4 * 2 ** 20;
 const pollMs = { min: 4, max: 1000 } as const;
 
-/** Twice the free space at which a server raises NOSPACE (server/disk/disk-space.ts). */
+/** Twice the free space at which a server raises NOSPACE (store/server/disk/disk-space.ts). */
 function reserveOf({ totalBytes }: Space): number {
   return Math.min(Math.floor(totalBytes / 8), 512 * 2 ** 20);
 }

@@ -1,6 +1,6 @@
 /** Requests to the public HTTP API, directly or through `agent ui`. */
 import type { Api } from "../agent/routes.ts";
-import { type InputArguments, requestOf } from "../api/core/request.ts";
+import { type InputArguments, requestOf } from "../host/routes/core/request.ts";
 
 const tokenKey = "argosy.token";
 

@@ -1,8 +1,8 @@
 /** What all views share: the caller, the cluster's status, and the links between views. */
 
-import type { Caller } from "../api/dashboard.ts";
-import type { ServiceSummary } from "../apps/services/core/views.ts";
-import type { AgentStatus } from "../status/document.ts";
+import type { ServiceSummary } from "../apps/rollout/controller/core/views/views.ts";
+import type { AgentStatus } from "../cluster/status/document.ts";
+import type { Caller } from "../store/api/dashboard.ts";
 import type { Live } from "./live.ts";
 import { bytesOf } from "./model/keys.ts";
 

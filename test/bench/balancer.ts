@@ -1,11 +1,11 @@
 /** `npm run bench -- balancer`: the service balancer in network namespaces and on three lab hosts. Needs root. */
 import { cpus } from "node:os";
 import { parseArgs } from "node:util";
-import type { Endpoints } from "../../src/apps/spec/endpoints.ts";
+import type { Endpoints } from "../../src/apps/spec/model/endpoints.ts";
 import { type Host, Lab, until } from "../lab/hosts.ts";
 import { eventually, overlayCarries, run } from "../lab/secured-hosts.ts";
-import { Namespace } from "../unit/apps/balancer/namespace.ts";
-import { service } from "../unit/apps/balancer/records.ts";
+import { Namespace } from "../unit/apps/traffic/balancer/namespace.ts";
+import { service } from "../unit/apps/traffic/balancer/records.ts";
 import { median } from "./network/lab.ts";
 
 const { values } = parseArgs({ allowPositionals: true, options: { runs: { type: "string", default: "5" } } });

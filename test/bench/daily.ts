@@ -7,7 +7,7 @@ import { cpus } from "node:os";
 import { resolve } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { parseArgs } from "node:util";
-import type { VolumeView } from "../../src/apps/volumes/core/views.ts";
+import type { VolumeView } from "../../src/apps/data/volumes/core/views.ts";
 import { executable } from "../lab/cluster.ts";
 import { diskPath, sharedPath } from "../lab/host-script.ts";
 import { type Host, Lab, skipReason, until } from "../lab/hosts.ts";

@@ -3,8 +3,8 @@
  * and puts at both survivors until one is acknowledged. The dead member comes back and catches up before the next run.
  */
 import { setTimeout as delay } from "node:timers/promises";
-import { grpcFrame } from "../../src/store/wire/grpc-frame.ts";
-import { PutRequest } from "../../src/store/wire/messages.ts";
+import { grpcFrame } from "../../src/store/state/wire/grpc-frame.ts";
+import { PutRequest } from "../../src/store/state/wire/messages.ts";
 import { BenchCluster } from "./cluster.ts";
 import { LoadConnection } from "./http2-load-connection.ts";
 import type { Figure } from "./measures.ts";

@@ -5,8 +5,8 @@
  *   node test/bench/load-heavy.ts --endpoint 127.0.0.1:2379 --do range --seconds 3
  */
 import { parseArgs } from "node:util";
-import { HashKVRequest, SnapshotRequest } from "../../src/store/wire/admin-messages.ts";
-import { grpcFrame } from "../../src/store/wire/grpc-frame.ts";
+import { HashKVRequest, SnapshotRequest } from "../../src/store/state/wire/admin-messages.ts";
+import { grpcFrame } from "../../src/store/state/wire/grpc-frame.ts";
 import {
   CompactionRequest,
   DeleteRangeRequest,
@@ -15,7 +15,7 @@ import {
   RangeRequest,
   RangeResponse,
   TxnRequest,
-} from "../../src/store/wire/messages.ts";
+} from "../../src/store/state/wire/messages.ts";
 import { LoadConnection } from "./http2-load-connection.ts";
 
 const { values } = parseArgs({

@@ -5,8 +5,8 @@
  *   node test/bench/load-keys.ts --endpoint 127.0.0.1:2379 --keys 1000000
  */
 import { parseArgs } from "node:util";
-import { grpcFrame } from "../../src/store/wire/grpc-frame.ts";
-import { RangeRequest, RangeResponse, TxnRequest } from "../../src/store/wire/messages.ts";
+import { grpcFrame } from "../../src/store/state/wire/grpc-frame.ts";
+import { RangeRequest, RangeResponse, TxnRequest } from "../../src/store/state/wire/messages.ts";
 import { LoadConnection } from "./http2-load-connection.ts";
 
 const { values } = parseArgs({

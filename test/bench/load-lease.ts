@@ -5,12 +5,12 @@
  *   node test/bench/load-lease.ts --endpoint 127.0.0.1:2379 --leases 10000 --streams 100 --seconds 5
  */
 import { parseArgs } from "node:util";
-import { grpcFrame } from "../../src/store/wire/grpc-frame.ts";
+import { grpcFrame } from "../../src/store/state/wire/grpc-frame.ts";
 import {
   LeaseGrantRequest,
   LeaseKeepAliveRequest,
   LeaseKeepAliveResponse,
-} from "../../src/store/wire/messages.ts";
+} from "../../src/store/state/wire/messages.ts";
 import { LoadConnection } from "./http2-load-connection.ts";
 import { percentiles } from "./statistics.ts";
 

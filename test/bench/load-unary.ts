@@ -6,8 +6,8 @@
  */
 import { readFileSync } from "node:fs";
 import { parseArgs } from "node:util";
-import { grpcFrame } from "../../src/store/wire/grpc-frame.ts";
-import { PutRequest, RangeRequest, TxnRequest } from "../../src/store/wire/messages.ts";
+import { grpcFrame } from "../../src/store/state/wire/grpc-frame.ts";
+import { PutRequest, RangeRequest, TxnRequest } from "../../src/store/state/wire/messages.ts";
 import { LoadConnection } from "./http2-load-connection.ts";
 import { percentiles } from "./statistics.ts";
 

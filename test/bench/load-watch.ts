@@ -5,8 +5,8 @@
  *   node test/bench/load-watch.ts --endpoint 127.0.0.1:2379 --connections 10 --watchers 1000 --seconds 5
  */
 import { parseArgs } from "node:util";
-import { grpcFrame } from "../../src/store/wire/grpc-frame.ts";
-import { PutRequest, WatchRequest, WatchResponse } from "../../src/store/wire/messages.ts";
+import { grpcFrame } from "../../src/store/state/wire/grpc-frame.ts";
+import { PutRequest, WatchRequest, WatchResponse } from "../../src/store/state/wire/messages.ts";
 import { LoadConnection } from "./http2-load-connection.ts";
 import { percentiles } from "./statistics.ts";
 

@@ -3,7 +3,7 @@
  * measured in turns. The other services have no replicas; in their place, as many addresses are written as membership records. Needs root.
  */
 import { cpus } from "node:os";
-import { recordKeys, storeKey } from "../../src/apps/services/core/records.ts";
+import { recordKeys, storeKey } from "../../src/apps/rollout/controller/core/records.ts";
 import { Lab, until } from "../lab/hosts.ts";
 import { call, overlayCarries, run } from "../lab/secured-hosts.ts";
 import { median } from "./network/lab.ts";

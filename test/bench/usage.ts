@@ -8,16 +8,16 @@ import { mkdirSync, mkdtempSync, readFileSync, rmdirSync, rmSync } from "node:fs
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
-import { minuteMs, pointsOf } from "../../src/apps/usage/core/history.ts";
-import { reportOf } from "../../src/apps/usage/core/samples.ts";
-import { HistoryFiles } from "../../src/apps/usage/host/history-files.ts";
-import { KernelFiles } from "../../src/apps/usage/host/kernel-files.ts";
-import { takeSample } from "../../src/apps/usage/host/sampler.ts";
-import { Collector } from "../../src/apps/usage/shell/collector.ts";
+import { minuteMs, pointsOf } from "../../src/apps/monitoring/usage/core/history.ts";
+import { reportOf } from "../../src/apps/monitoring/usage/core/samples.ts";
+import { HistoryFiles } from "../../src/apps/monitoring/usage/host/history-files.ts";
+import { KernelFiles } from "../../src/apps/monitoring/usage/host/kernel-files.ts";
+import { takeSample } from "../../src/apps/monitoring/usage/host/sampler.ts";
+import { Collector } from "../../src/apps/monitoring/usage/shell/collector.ts";
 import { silent } from "../../src/base/ports.ts";
 import { Scope } from "../../src/base/scope.ts";
 import { systemClock as clock } from "../../src/host/clock.ts";
-import { directoryOf } from "../../src/supervisor/host/control-group-tree.ts";
+import { directoryOf } from "../../src/units/supervisor/host/control-group-tree.ts";
 import { until } from "../support/until.ts";
 
 const [count, seconds] = [Number(process.argv[3] ?? 200), Number(process.argv[4] ?? 60)];

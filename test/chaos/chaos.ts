@@ -5,8 +5,8 @@
 import { mkdir, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { type Logger, silent } from "../../src/base/ports.ts";
-import { RemoteKv } from "../../src/client/remote-kv.ts";
 import { systemClock } from "../../src/host/clock.ts";
+import { RemoteKv } from "../../src/store/client/remote-kv.ts";
 import { type History, linesOf } from "../checker/history.ts";
 import { until } from "../support/until.ts";
 import {

@@ -3,7 +3,7 @@
  * their processes left tell whether one ever ran twice at one time (the fence's promise). Subnets are judged by what the
  * hosts themselves were told.
  */
-import type { AgentStatus } from "../../src/status/document.ts";
+import type { AgentStatus } from "../../src/cluster/status/document.ts";
 import { checkRunOnce } from "../checker/intervals.ts";
 import { tell } from "../checker/violation.ts";
 import { livesOf } from "../lab/copies.ts";

@@ -4,10 +4,10 @@
  * the cluster and is finished by looking at what is there, so an answer that was lost does no harm.
  */
 import type { Logger } from "../../src/base/ports.ts";
-import { RemoteKv } from "../../src/client/remote-kv.ts";
 import { systemClock } from "../../src/host/clock.ts";
-import type { Member } from "../../src/store/kv.ts";
-import type { StatusResponse } from "../../src/store/wire/messages.ts";
+import { RemoteKv } from "../../src/store/client/remote-kv.ts";
+import type { Member } from "../../src/store/state/kv.ts";
+import type { StatusResponse } from "../../src/store/state/wire/messages.ts";
 import { until } from "../support/until.ts";
 import type { Birth, Site } from "./site.ts";
 

@@ -7,10 +7,10 @@ import { generateKeyPairSync } from "node:crypto";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { type Test, test } from "tap";
-import type { AdminRequest, AdminRpc } from "../../src/store/admin.ts";
-import { adminRpcs } from "../../src/store/admin.ts";
-import type { Caller, WatchResponse } from "../../src/store/kv.ts";
-import { LeaseGrantRequest, WatchCreateRequest } from "../../src/store/wire/messages.ts";
+import type { AdminRequest, AdminRpc } from "../../src/store/state/admin.ts";
+import { adminRpcs } from "../../src/store/state/admin.ts";
+import type { Caller, WatchResponse } from "../../src/store/state/kv.ts";
+import { LeaseGrantRequest, WatchCreateRequest } from "../../src/store/state/wire/messages.ts";
 import { startCluster, type TestAgent, type TestCluster } from "../support/agents.ts";
 import { until } from "../support/until.ts";
 

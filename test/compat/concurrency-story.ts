@@ -1,8 +1,8 @@
 /** Lock and Election as a client sees them, told in lines: the same lines from etcd and from us (etcd.md 10). */
 
 import { silent } from "../../src/base/ports.ts";
-import { Connections } from "../../src/client/connections.ts";
-import { RemoteKv } from "../../src/client/remote-kv.ts";
+import { Connections } from "../../src/store/client/connections.ts";
+import { RemoteKv } from "../../src/store/client/remote-kv.ts";
 import {
   CampaignRequest,
   CampaignResponse,
@@ -17,8 +17,8 @@ import {
   ResignResponse,
   UnlockRequest,
   UnlockResponse,
-} from "../../src/store/wire/concurrency-messages.ts";
-import type { Codec, Init } from "../../src/store/wire/protobuf.ts";
+} from "../../src/store/state/wire/concurrency-messages.ts";
+import type { Codec, Init } from "../../src/store/state/wire/protobuf.ts";
 import { until } from "../support/until.ts";
 import { systemClock } from "./clock.ts";
 

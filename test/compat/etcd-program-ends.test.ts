@@ -3,7 +3,7 @@ import { mkdir, readdir, readFile } from "node:fs/promises";
 import { join } from "node:path";
 import tap from "tap";
 import { ClusterId, MemberId } from "../../src/base/ids.ts";
-import { openDataDirectory } from "../../src/storage/data-dir/data-directory.ts";
+import { openDataDirectory } from "../../src/store/storage/data-dir/data-directory.ts";
 import { executableMissing } from "../support/drill/host.ts";
 import { freePorts } from "../support/ports.ts";
 import { etcdMissing } from "./etcd.ts";

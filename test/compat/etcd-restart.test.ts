@@ -3,7 +3,7 @@
 import { rmSync } from "node:fs";
 import { test } from "tap";
 import { silent } from "../../src/base/ports.ts";
-import { RemoteKv } from "../../src/client/remote-kv.ts";
+import { RemoteKv } from "../../src/store/client/remote-kv.ts";
 import { freePort } from "../support/ports.ts";
 import { until } from "../support/until.ts";
 import { systemClock } from "./clock.ts";

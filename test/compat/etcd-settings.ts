@@ -3,10 +3,10 @@ import { spawn } from "node:child_process";
 import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { parseConfig } from "../../src/agent/config/config.ts";
 import { AgentError } from "../../src/base/errors.ts";
 import { readSettings } from "../../src/cli/compat/etcd/settings.ts";
 import { translate } from "../../src/cli/compat/etcd/translate.ts";
-import { parseConfig } from "../../src/config/config.ts";
 
 /** Throws AgentError. */
 export async function ourSettings(words: string[], environment = {}) {

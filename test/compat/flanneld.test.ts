@@ -13,7 +13,7 @@ import { overlaps } from "../../src/network/core/ipv4.ts";
 import { parseLeaseName, parseLeaseValue } from "../../src/network/core/lease.ts";
 import type { NetworkModule } from "../../src/network/shell/module.ts";
 import { startNetwork } from "../../src/network/shell/network.ts";
-import type { KvClient } from "../../src/store/kv.ts";
+import type { KvClient } from "../../src/store/state/kv.ts";
 import { startCluster } from "../support/agents.ts";
 import { until } from "../support/until.ts";
 import { memoryKernel } from "../unit/network/shell/memory-kernel.ts";

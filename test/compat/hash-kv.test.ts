@@ -4,8 +4,8 @@
  */
 import { test } from "tap";
 import { silent } from "../../src/base/ports.ts";
-import { RemoteKv } from "../../src/client/remote-kv.ts";
-import * as wire from "../../src/store/wire/messages.ts";
+import { RemoteKv } from "../../src/store/client/remote-kv.ts";
+import * as wire from "../../src/store/state/wire/messages.ts";
 import { StoreWorld } from "../support/store-world.ts";
 import { systemClock } from "./clock.ts";
 import { etcdctlMissing, etcdMissing, startEtcd } from "./etcd.ts";

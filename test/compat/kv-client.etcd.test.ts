@@ -1,7 +1,7 @@
 /** RemoteKv against Debian's etcd: the meaning of KvClient, measured at the original. */
 import { test } from "tap";
 import { silent } from "../../src/base/ports.ts";
-import { RemoteKv } from "../../src/client/remote-kv.ts";
+import { RemoteKv } from "../../src/store/client/remote-kv.ts";
 import { kvClientSuite } from "../conformance/kv-client.ts";
 import { systemClock } from "./clock.ts";
 import { etcdMissing, startEtcd } from "./etcd.ts";

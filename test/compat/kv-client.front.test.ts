@@ -1,7 +1,7 @@
 /** RemoteKv against our own client port over the store in memory: nothing is lost on the way through the front. */
 import { test } from "tap";
 import { silent } from "../../src/base/ports.ts";
-import { RemoteKv } from "../../src/client/remote-kv.ts";
+import { RemoteKv } from "../../src/store/client/remote-kv.ts";
 import { kvClientSuite } from "../conformance/kv-client.ts";
 import { systemClock } from "./clock.ts";
 import { startMemoryFront } from "./memory-front.ts";

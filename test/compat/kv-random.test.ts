@@ -7,9 +7,9 @@
 import fc from "fast-check";
 import { test } from "tap";
 import { silent } from "../../src/base/ports.ts";
-import { RemoteKv } from "../../src/client/remote-kv.ts";
-import { type Init, type KvClient, KvError } from "../../src/store/kv.ts";
-import type * as wire from "../../src/store/wire/messages.ts";
+import { RemoteKv } from "../../src/store/client/remote-kv.ts";
+import { type Init, type KvClient, KvError } from "../../src/store/state/kv.ts";
+import type * as wire from "../../src/store/state/wire/messages.ts";
 import { MemoryKv } from "../support/memory-kv.ts";
 import { systemClock } from "./clock.ts";
 import { etcdMissing, startEtcd } from "./etcd.ts";

@@ -8,7 +8,7 @@ import { join } from "node:path";
 import { test } from "tap";
 import { silent } from "../../src/base/ports.ts";
 import { etcdutlFront } from "../../src/cli/compat/etcdutl/front.ts";
-import { RemoteKv } from "../../src/client/remote-kv.ts";
+import { RemoteKv } from "../../src/store/client/remote-kv.ts";
 import { testAgent } from "../support/agents.ts";
 import { freePorts } from "../support/ports.ts";
 import { call } from "../unit/cli/fake-terminal.ts";

@@ -1,9 +1,9 @@
 /** What stands between a proxy's clients and its servers is a KvClient like any other, through our client port too. */
 import { test } from "tap";
 import { silent } from "../../src/base/ports.ts";
-import { NamespacedKv } from "../../src/client/proxy/namespaced-kv.ts";
-import { SharedKv } from "../../src/client/proxy/shared-kv.ts";
-import type { Caller } from "../../src/store/kv.ts";
+import { NamespacedKv } from "../../src/store/client/proxy/namespaced-kv.ts";
+import { SharedKv } from "../../src/store/client/proxy/shared-kv.ts";
+import type { Caller } from "../../src/store/state/kv.ts";
 import { kvClientSuite } from "../conformance/kv-client.ts";
 import { systemClock } from "./clock.ts";
 import { startMemoryFront } from "./memory-front.ts";

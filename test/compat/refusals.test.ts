@@ -5,7 +5,7 @@
 import { connect, type IncomingHttpHeaders } from "node:http2";
 import { gzipSync } from "node:zlib";
 import { type Test, test } from "tap";
-import { decodeGrpcMessage, grpcFrame } from "../../src/store/wire/grpc-frame.ts";
+import { decodeGrpcMessage, grpcFrame } from "../../src/store/state/wire/grpc-frame.ts";
 import { etcdMissing, startEtcd } from "./etcd.ts";
 import { startMemoryFront } from "./memory-front.ts";
 

@@ -7,7 +7,7 @@ import { mkdtempSync, readFileSync, rmSync, statSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "tap";
-import { BboltFile } from "../../src/storage/bbolt/read.ts";
+import { BboltFile } from "../../src/store/storage/bbolt/read.ts";
 import { startCluster } from "../support/agents.ts";
 import { bytesOf } from "../support/bbolt-bytes.ts";
 import { etcdctlMissing, etcdMissing, startEtcd } from "./etcd.ts";

@@ -1,7 +1,7 @@
 /** The compatibility suite is whole: every rpc of etcd.md section 2 is called, every text of section 11 provoked or excused. */
 import { test } from "tap";
-import type { KvErrorCode } from "../../src/store/errors.ts";
-import { statusTable } from "../../src/store/wire/status.ts";
+import type { KvErrorCode } from "../../src/store/state/errors.ts";
+import { statusTable } from "../../src/store/state/wire/status.ts";
 import { rpcs } from "./suite/rpcs.ts";
 import { rpcsOf, textsOf } from "./suite/run.ts";
 import { groups } from "./suite/suite.ts";

@@ -1,8 +1,8 @@
 /** The compatibility suite through a proxy in front of a whole agent: clients cannot tell the difference. */
 
+import { parseProxy } from "../../src/agent/config/proxy.ts";
 import { openProxy } from "../../src/agent/open-proxy.ts";
 import { silent } from "../../src/base/ports.ts";
-import { parseProxy } from "../../src/config/proxy.ts";
 import { freePorts } from "../support/ports.ts";
 import { systemClock } from "./clock.ts";
 import type { SuiteTarget } from "./suite/run.ts";

@@ -1,8 +1,8 @@
 /** TLS before and behind the proxies: Debian's etcdctl and curl through them to agents with certificates of the test's own. */
 import { test } from "tap";
+import { hostPort, parseProxy } from "../../src/agent/config/proxy.ts";
 import { openProxy } from "../../src/agent/open-proxy.ts";
 import { silent } from "../../src/base/ports.ts";
-import { hostPort, parseProxy } from "../../src/config/proxy.ts";
 import { TcpGateway } from "../../src/host/gateway/tcp-gateway.ts";
 import { freePorts, type TestAgent } from "../support/agents.ts";
 import { authority, type Issued, loopback } from "../support/certificates.ts";

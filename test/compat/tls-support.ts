@@ -2,7 +2,7 @@
 import { execFile } from "node:child_process";
 import { existsSync } from "node:fs";
 import type { Test } from "tap";
-import type { RunFlags } from "../../src/config/flags.ts";
+import type { RunFlags } from "../../src/agent/config/flags.ts";
 import { startCluster, type TestAgent, type TestCluster } from "../support/agents.ts";
 import type { Authority, Issued } from "../support/certificates.ts";
 import { etcdctl } from "./etcdctl.ts";

@@ -4,8 +4,8 @@ import { existsSync, readdirSync, readFileSync, renameSync, writeFileSync } from
 import { join } from "node:path";
 import { type ConnectionOptions, connect } from "node:tls";
 import { test } from "tap";
-import { parseConfig } from "../../src/config/config.ts";
-import type { RunFlags } from "../../src/config/flags.ts";
+import { parseConfig } from "../../src/agent/config/config.ts";
+import type { RunFlags } from "../../src/agent/config/flags.ts";
 import { type TestAgent, testAgent } from "../support/agents.ts";
 import { authority, early, expired, type Issued, loopback } from "../support/certificates.ts";
 import { freePorts } from "../support/ports.ts";
@@ -184,7 +184,7 @@ test("keys are renewed while clients write", { skip: needsEtcdctl }, async (t) =
   const [agent] = (await start(t, 1, clientPort(first))).agents as [TestAgent];
   const ca = readFileSync(own.ca);
   t.equal(await greet(agent, { ca }), "first");
-  const { RemoteKv } = await import("../../src/client/remote-kv.ts");
+  const { RemoteKv } = await import("../../src/store/client/remote-kv.ts");
   const { systemClock } = await import("../../src/host/clock.ts");
   const { silent } = await import("../../src/base/ports.ts");
   let connections = 0;

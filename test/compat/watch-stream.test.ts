@@ -3,8 +3,8 @@
 import { once } from "node:events";
 import { type ClientHttp2Session, type ClientHttp2Stream, connect } from "node:http2";
 import { type Test, test } from "tap";
-import { GrpcDeframer, grpcFrame } from "../../src/store/wire/grpc-frame.ts";
-import { PutRequest, WatchRequest, WatchResponse } from "../../src/store/wire/messages.ts";
+import { GrpcDeframer, grpcFrame } from "../../src/store/state/wire/grpc-frame.ts";
+import { PutRequest, WatchRequest, WatchResponse } from "../../src/store/state/wire/messages.ts";
 import { startCluster } from "../support/agents.ts";
 import { inTime } from "../support/until.ts";
 import { etcdMissing, startEtcd } from "./etcd.ts";

@@ -3,10 +3,10 @@ import { readFile } from "node:fs/promises";
 import { join } from "node:path";
 import { Level } from "level";
 import { type Test, test } from "tap";
+import type { RunFlags } from "../../src/agent/config/flags.ts";
 import { hex } from "../../src/base/ids.ts";
-import type { RunFlags } from "../../src/config/flags.ts";
-import { Table } from "../../src/store/tables.ts";
-import { AlarmAction, AlarmType } from "../../src/store/wire/admin-messages.ts";
+import { Table } from "../../src/store/state/tables.ts";
+import { AlarmAction, AlarmType } from "../../src/store/state/wire/admin-messages.ts";
 import { startCluster, type TestAgent } from "../support/agents.ts";
 import { until } from "../support/until.ts";
 

@@ -2,8 +2,8 @@
 import { once } from "node:events";
 import { type ClientHttp2Stream, connect, type IncomingHttpHeaders } from "node:http2";
 import { test } from "tap";
-import { grpcFrame } from "../../src/store/wire/grpc-frame.ts";
-import { LeaseKeepAliveRequest, WatchRequest } from "../../src/store/wire/messages.ts";
+import { grpcFrame } from "../../src/store/state/wire/grpc-frame.ts";
+import { LeaseKeepAliveRequest, WatchRequest } from "../../src/store/state/wire/messages.ts";
 import { startCluster } from "../support/agents.ts";
 
 const watchPath = "/etcdserverpb.Watch/Watch";

@@ -7,8 +7,8 @@
 import { type Test, test } from "tap";
 import { prefixEnd, utf8 } from "../../src/base/bytes.ts";
 import { promised } from "../../src/base/reply.ts";
-import { type KvClient, KvError, type KvErrorCode } from "../../src/store/kv.ts";
-import type { KeyValue } from "../../src/store/wire/messages.ts";
+import { type KvClient, KvError, type KvErrorCode } from "../../src/store/state/kv.ts";
+import type { KeyValue } from "../../src/store/state/wire/messages.ts";
 import {
   CompareTarget,
   RangeRequest,
@@ -17,8 +17,8 @@ import {
   SortTarget,
   TxnRequest,
   TxnResponse,
-} from "../../src/store/wire/messages.ts";
-import type { Init } from "../../src/store/wire/protobuf.ts";
+} from "../../src/store/state/wire/messages.ts";
+import type { Init } from "../../src/store/state/wire/protobuf.ts";
 import { kvWatchSuite } from "./kv-watch.ts";
 
 export interface OpenKv {

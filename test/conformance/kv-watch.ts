@@ -1,8 +1,8 @@
 /** The watch half of kv-client.ts: what a stream of KvClient.openWatch promises (etcd.md 5). */
 import { type Test, test } from "tap";
 import { utf8 } from "../../src/base/bytes.ts";
-import type { KvClient, WatchResponse, WatchStream } from "../../src/store/kv.ts";
-import { EventType } from "../../src/store/wire/messages.ts";
+import type { KvClient, WatchResponse, WatchStream } from "../../src/store/state/kv.ts";
+import { EventType } from "../../src/store/state/wire/messages.ts";
 import { type Bench, bench, type Open } from "./kv-client.ts";
 
 /** A sink that keeps what it gets and lets a test wait for it. */

@@ -1,8 +1,8 @@
 /** Leases while leaders come and go (etcd.md 6, checklist 12): no lease ends before its time, no client hears of the change. */
 import { test } from "tap";
 import { silent } from "../../src/base/ports.ts";
-import { RemoteKv } from "../../src/client/remote-kv.ts";
 import { systemClock } from "../../src/host/clock.ts";
+import { RemoteKv } from "../../src/store/client/remote-kv.ts";
 import { startProcesses } from "../support/agent-processes.ts";
 import { startCluster } from "../support/agents.ts";
 

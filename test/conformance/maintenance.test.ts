@@ -1,6 +1,6 @@
 /** The maintenance rpcs and the operator's endpoints of whole agents (etcd.md sections 8, 13 and 17). */
 import { test } from "tap";
-import { AlarmAction, AlarmType } from "../../src/store/wire/admin-messages.ts";
+import { AlarmAction, AlarmType } from "../../src/store/state/wire/admin-messages.ts";
 import { startCluster } from "../support/agents.ts";
 import { freePorts } from "../support/ports.ts";
 import { until } from "../support/until.ts";

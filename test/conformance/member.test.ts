@@ -1,8 +1,8 @@
 /** KvClient as the members of a real cluster of three offer it, leader and follower; and remotely through one of them. */
 import { test } from "tap";
 import { silent } from "../../src/base/ports.ts";
-import { RemoteKv } from "../../src/client/remote-kv.ts";
 import { systemClock } from "../../src/host/clock.ts";
+import { RemoteKv } from "../../src/store/client/remote-kv.ts";
 import { startCluster } from "../support/agents.ts";
 import { kvClientSuite } from "./kv-client.ts";
 

@@ -1,7 +1,7 @@
 /** Membership at run time where its parts meet: answers that cross a removal, a removed member that goes on, rights, joining. */
 import { rm } from "node:fs/promises";
 import { test } from "tap";
-import type { Caller } from "../../src/store/kv.ts";
+import type { Caller } from "../../src/store/state/kv.ts";
 import { startCluster, type TestAgent, type TestCluster } from "../support/agents.ts";
 import { until } from "../support/until.ts";
 

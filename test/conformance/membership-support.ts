@@ -1,6 +1,6 @@
 /** What the tests of membership share: asking whole agents, load, waiting for facts. */
-import { KvError } from "../../src/store/errors.ts";
-import type { Member } from "../../src/store/kv.ts";
+import { KvError } from "../../src/store/state/errors.ts";
+import type { Member } from "../../src/store/state/kv.ts";
 import type { TestAgent, TestCluster } from "../support/agents.ts";
 import { until } from "../support/until.ts";
 

@@ -1,4 +1,4 @@
-/** `--voters`: servers beyond that number stand by, and take the place of a voter that dies (src/server/membership/voters.ts). */
+/** `--voters`: servers beyond that number stand by, and take the place of a voter that dies (src/store/server/membership/voters.ts). */
 import { test } from "tap";
 import { startCluster } from "../support/agents.ts";
 import { until } from "../support/until.ts";

@@ -1,7 +1,7 @@
 /** Membership at run time with whole agents (etcd.md 7, 17.4 to 17.6; line 20 of section 22). */
 import { test } from "tap";
-import type { AdminRequest, AdminRpc } from "../../src/store/admin.ts";
-import type { Member } from "../../src/store/wire/messages.ts";
+import type { AdminRequest, AdminRpc } from "../../src/store/state/admin.ts";
+import type { Member } from "../../src/store/state/wire/messages.ts";
 import { startCluster, type TestAgent, type TestCluster } from "../support/agents.ts";
 import { until } from "../support/until.ts";
 

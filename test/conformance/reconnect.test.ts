@@ -1,9 +1,9 @@
 /** Clients of a server that joins or restarts: revisions never go back, and a login outlasts the server's tokens. */
 import { test } from "tap";
 import { silent } from "../../src/base/ports.ts";
-import { RemoteKv, type RemoteKvOptions } from "../../src/client/remote-kv.ts";
 import { systemClock } from "../../src/host/clock.ts";
-import { serverCatchingUp } from "../../src/store/wire/status.ts";
+import { RemoteKv, type RemoteKvOptions } from "../../src/store/client/remote-kv.ts";
+import { serverCatchingUp } from "../../src/store/state/wire/status.ts";
 import { callOurs } from "../compat/our-etcdctl.ts";
 import { startCluster, type TestAgent } from "../support/agents.ts";
 import { until } from "../support/until.ts";

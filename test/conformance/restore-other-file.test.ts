@@ -1,6 +1,6 @@
 /**
  * Members of one `--initial-cluster` that were not restored from the same snapshot: their logs look alike to raft, so their ids must
- * differ (src/server/restore/restore.ts).
+ * differ (src/store/server/restore/restore.ts).
  */
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";

@@ -1,10 +1,10 @@
 /** A worker's copies of the registry and of the network follow servers that are restored from an older snapshot. */
 import { test } from "tap";
 import { silent as logger } from "../../src/base/ports.ts";
-import { RemoteKv } from "../../src/client/remote-kv.ts";
 import { systemClock as clock } from "../../src/host/clock.ts";
 import { NetworkKeys } from "../../src/network/shell/keys.ts";
 import { StoreView } from "../../src/network/shell/store-view.ts";
+import { RemoteKv } from "../../src/store/client/remote-kv.ts";
 import { freePorts, startCluster, testAgent } from "../support/agents.ts";
 import { until } from "../support/until.ts";
 import { call } from "../unit/cli/fake-terminal.ts";

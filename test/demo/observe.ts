@@ -1,6 +1,7 @@
 /** Reads the demo's state as its user does: through the guest book's URL, and with `agent`. */
-import type { ProjectStatus } from "../../src/apps/projects/core/status.ts";
-import type { VolumeView } from "../../src/apps/volumes/core/views.ts";
+
+import type { VolumeView } from "../../src/apps/data/volumes/core/views.ts";
+import type { ProjectStatus } from "../../src/apps/deploy/projects/core/status.ts";
 import { executable } from "../lab/cluster.ts";
 import { attempt } from "../lab/command.ts";
 import { until } from "../support/until.ts";

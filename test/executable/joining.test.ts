@@ -1,8 +1,8 @@
 /** What a join token, and the input of hosts and admins, can and cannot do to a cluster made by `agent init`. */
 import { test } from "tap";
 import { highestFormat } from "../../src/base/format.ts";
-import { parseToken } from "../../src/trust/core/token.ts";
-import { newKeyPair, randomHex, signRejoin } from "../../src/trust/host/ca.ts";
+import { parseToken } from "../../src/cluster/trust/core/token.ts";
+import { newKeyPair, randomHex, signRejoin } from "../../src/cluster/trust/host/ca.ts";
 import { notBuilt } from "../support/built-agent.ts";
 import { initializedCluster } from "../support/initialized.ts";
 

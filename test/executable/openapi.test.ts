@@ -2,10 +2,10 @@
 import { request } from "node:https";
 import { text as readText } from "node:stream/consumers";
 import { test } from "tap";
-import { pki } from "../../src/apps/certificates/shell/pki.ts";
+import { pki } from "../../src/apps/traffic/certificates/shell/pki.ts";
 import { highestFormat } from "../../src/base/format.ts";
-import { parseToken } from "../../src/trust/core/token.ts";
-import { newKeyPair, randomHex } from "../../src/trust/host/ca.ts";
+import { parseToken } from "../../src/cluster/trust/core/token.ts";
+import { newKeyPair, randomHex } from "../../src/cluster/trust/host/ca.ts";
 import { BuiltAgent, notBuilt } from "../support/built-agent.ts";
 import { initializedCluster } from "../support/initialized.ts";
 import { isolatedHost } from "../support/isolated-host.ts";

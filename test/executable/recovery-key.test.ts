@@ -2,7 +2,7 @@
 import { readFileSync, renameSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "tap";
-import { decrypt } from "../../src/apps/secrets/shell/cipher.ts";
+import { decrypt } from "../../src/apps/replicas/secrets/shell/cipher.ts";
 import { notBuilt } from "../support/built-agent.ts";
 import { initializedCluster } from "../support/initialized.ts";
 import { until } from "../support/until.ts";

@@ -3,7 +3,7 @@ import { randomBytes } from "node:crypto";
 import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "tap";
-import { settingsOptions } from "../../src/apps/spec/replica-unit.ts";
+import { settingsOptions } from "../../src/apps/spec/model/replica-unit.ts";
 import { notBuilt } from "../support/built-agent.ts";
 import { initializedCluster } from "../support/initialized.ts";
 import { rawRequest } from "../support/raw-request.ts";

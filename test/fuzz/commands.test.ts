@@ -1,9 +1,9 @@
 /** No command that a client can cause stops the state machine, and a restart from the stored rows gives the same state. */
 import { test } from "tap";
-import { decodeCommand, encodeCommand } from "../../src/store/command.ts";
-import * as admin from "../../src/store/wire/admin-messages.ts";
-import * as wire from "../../src/store/wire/messages.ts";
-import { WireError } from "../../src/store/wire/protobuf-reader.ts";
+import { decodeCommand, encodeCommand } from "../../src/store/state/command.ts";
+import * as admin from "../../src/store/state/wire/admin-messages.ts";
+import * as wire from "../../src/store/state/wire/messages.ts";
+import { WireError } from "../../src/store/state/wire/protobuf-reader.ts";
 import { hashStore } from "../support/store-hash.ts";
 import { StoreWorld } from "../support/store-world.ts";
 import { randomRequest } from "./grpc-requests.ts";

@@ -1,8 +1,8 @@
 /** An operator's and two deployers' commands in any order, over few names, so that they collide. Nothing outside a grant may change. */
 import assert from "node:assert/strict";
 import tap, { test } from "tap";
-import { defaultRollout } from "../../src/apps/spec/spec.ts";
-import { ServiceError } from "../../src/records/core/service-error.ts";
+import { defaultRollout } from "../../src/apps/spec/model/spec.ts";
+import { ServiceError } from "../../src/cluster/records/core/service-error.ts";
 import { deployerWorld, route, service } from "../support/deployer-world.ts";
 import { fuzz } from "./support.ts";
 

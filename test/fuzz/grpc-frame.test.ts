@@ -1,9 +1,9 @@
 /** gRPC's framing: cut in any way and damaged in any way, frames or a GrpcFrameError; never more held than was pushed. */
 import { gzipSync } from "node:zlib";
 import { test } from "tap";
-import { GrpcError } from "../../src/api/transport/errors.ts";
-import { Inflater } from "../../src/api/transport/inflate.ts";
-import { GrpcDeframer, GrpcFrameError, grpcFrame } from "../../src/store/wire/grpc-frame.ts";
+import { GrpcError } from "../../src/store/api/transport/errors.ts";
+import { Inflater } from "../../src/store/api/transport/inflate.ts";
+import { GrpcDeframer, GrpcFrameError, grpcFrame } from "../../src/store/state/wire/grpc-frame.ts";
 import { corpus, fuzz, mutated, randomBytes } from "./support.ts";
 
 const bytesMax = 1000;

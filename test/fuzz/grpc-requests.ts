@@ -1,7 +1,7 @@
 /** Random binary gRPC requests: mostly plausible, with fields that occur twice, several members of a oneof, and damage. */
-import { adminPath, adminRpcs } from "../../src/store/admin.ts";
-import * as concurrency from "../../src/store/wire/concurrency-messages.ts";
-import * as wire from "../../src/store/wire/messages.ts";
+import { adminPath, adminRpcs } from "../../src/store/state/admin.ts";
+import * as concurrency from "../../src/store/state/wire/concurrency-messages.ts";
+import * as wire from "../../src/store/state/wire/messages.ts";
 import { field } from "../support/raw-protobuf.ts";
 import { mutated } from "./support.ts";
 

@@ -1,8 +1,8 @@
 /** HPACK: blocks that an encoder with a table could send, damaged or not, give fields or an Http2Error. */
 import { test } from "tap";
-import { Http2Error } from "../../src/http/http2/errors.ts";
-import { HpackDecoder } from "../../src/http/http2/hpack/decoder.ts";
-import { encodeHeaders } from "../../src/http/http2/hpack/encode.ts";
+import { Http2Error } from "../../src/host/http2/errors.ts";
+import { HpackDecoder } from "../../src/host/http2/hpack/decoder.ts";
+import { encodeHeaders } from "../../src/host/http2/hpack/encode.ts";
 import type { SeededRandom } from "../support/random.ts";
 import { corpus, fuzz, mutated, randomBytes } from "./support.ts";
 

@@ -1,6 +1,6 @@
 /** HTTP/2 sessions as a client sends them, in frames: the seed of what http2.test.ts and live.test.ts damage. */
-import { encodeHeaders } from "../../src/http/http2/hpack/encode.ts";
-import { grpcFrame } from "../../src/store/wire/grpc-frame.ts";
+import { encodeHeaders } from "../../src/host/http2/hpack/encode.ts";
+import { grpcFrame } from "../../src/store/state/wire/grpc-frame.ts";
 import type { SeededRandom } from "../support/random.ts";
 import {
   data,
@@ -11,7 +11,7 @@ import {
   settings,
   uint32,
   windowUpdate,
-} from "../unit/http/http2/support.ts";
+} from "../unit/host/http2/support.ts";
 import { mutated, randomBytes } from "./support.ts";
 
 const types = [0, 1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 0x42];

@@ -3,9 +3,9 @@
  * stream nothing after its end, sends only whole frames within the peer's windows, and still answers a ping while it lives.
  */
 import { test } from "tap";
-import { preface } from "../../src/http/http2/frame.ts";
+import { preface } from "../../src/host/http2/frame.ts";
 import type { SeededRandom } from "../support/random.ts";
-import { answerBlock, Harness, ping, settings, trailerBlock } from "../unit/http/http2/support.ts";
+import { answerBlock, Harness, ping, settings, trailerBlock } from "../unit/host/http2/support.ts";
 import { session } from "./http2-session.ts";
 import { corpus, fuzz, mutated } from "./support.ts";
 

@@ -3,12 +3,12 @@ import { once } from "node:events";
 import { connect } from "node:net";
 import { test } from "tap";
 import { silent } from "../../src/base/ports.ts";
-import { RemoteKv } from "../../src/client/remote-kv.ts";
-import { preface } from "../../src/http/http2/frame.ts";
-import { PutRequest } from "../../src/store/wire/messages.ts";
+import { preface } from "../../src/host/http2/frame.ts";
+import { RemoteKv } from "../../src/store/client/remote-kv.ts";
+import { PutRequest } from "../../src/store/state/wire/messages.ts";
 import { systemClock } from "../compat/clock.ts";
 import { startMemoryFront } from "../compat/memory-front.ts";
-import { settings } from "../unit/http/http2/support.ts";
+import { settings } from "../unit/host/http2/support.ts";
 import { session } from "./http2-session.ts";
 import { fuzz, mutated, randomBytes } from "./support.ts";
 

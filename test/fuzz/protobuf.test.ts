@@ -1,10 +1,17 @@
 /** Every message table: whatever the bytes, a message or a WireError; what was read is written and read again alike. */
 import { test } from "tap";
-import * as admin from "../../src/store/wire/admin-messages.ts";
-import * as concurrency from "../../src/store/wire/concurrency-messages.ts";
-import * as messages from "../../src/store/wire/messages.ts";
-import { type Codec, type Field, message, nested, repeated, string } from "../../src/store/wire/protobuf.ts";
-import { WireError } from "../../src/store/wire/protobuf-reader.ts";
+import * as admin from "../../src/store/state/wire/admin-messages.ts";
+import * as concurrency from "../../src/store/state/wire/concurrency-messages.ts";
+import * as messages from "../../src/store/state/wire/messages.ts";
+import {
+  type Codec,
+  type Field,
+  message,
+  nested,
+  repeated,
+  string,
+} from "../../src/store/state/wire/protobuf.ts";
+import { WireError } from "../../src/store/state/wire/protobuf-reader.ts";
 import type { SeededRandom } from "../support/random.ts";
 import { corpus, fuzz, mutated, randomBytes } from "./support.ts";
 

@@ -8,14 +8,14 @@
 
 import { connect } from "node:http2";
 import { setTimeout } from "node:timers/promises";
-import { timelineHeadKey, timelinePrefix } from "../../src/apps/timeline/core/entries.ts";
+import { timelineHeadKey, timelinePrefix } from "../../src/apps/rollout/timeline/core/entries.ts";
 import { prefixEnd } from "../../src/base/bytes.ts";
 import { highestFormat } from "../../src/base/format.ts";
 import { silent } from "../../src/base/ports.ts";
-import { RemoteKv } from "../../src/client/remote-kv.ts";
 import { systemClock } from "../../src/host/clock.ts";
-import { grpcFrame } from "../../src/store/wire/grpc-frame.ts";
-import * as wire from "../../src/store/wire/messages.ts";
+import { RemoteKv } from "../../src/store/client/remote-kv.ts";
+import { grpcFrame } from "../../src/store/state/wire/grpc-frame.ts";
+import * as wire from "../../src/store/state/wire/messages.ts";
 import { recordsPrefix, registryKeys } from "../../src/units/core/registry.ts";
 import { until } from "../support/until.ts";
 import { clusterRpcs, keyRpcs, randomRequest } from "./grpc-requests.ts";

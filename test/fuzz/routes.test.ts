@@ -2,7 +2,7 @@
 import { Agent, request } from "node:https";
 import { text } from "node:stream/consumers";
 import { test } from "tap";
-import { newKeyPair } from "../../src/trust/host/ca.ts";
+import { newKeyPair } from "../../src/cluster/trust/host/ca.ts";
 import { notBuilt } from "../support/built-agent.ts";
 import { initializedCluster } from "../support/initialized.ts";
 

@@ -5,7 +5,7 @@
 import { existsSync } from "node:fs";
 import { resolve } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
-import type { AgentStatus } from "../../src/status/document.ts";
+import type { AgentStatus } from "../../src/cluster/status/document.ts";
 import { installed, serviceOf } from "./agent-service.ts";
 import { type Host, type Lab, skipReason as labSkipReason, until } from "./hosts.ts";
 

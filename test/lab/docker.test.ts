@@ -1,8 +1,8 @@
 /** Containers behave as under Docker, and never fail without a reason. h1 has this machine's system, and h2 is a stock Debian 13. */
 import { readFileSync } from "node:fs";
 import tap, { test } from "tap";
-import { readServiceFiles } from "../../src/apps/formats/read.ts";
-import { volumesDirectory } from "../../src/apps/spec/volumes.ts";
+import { readServiceFiles } from "../../src/apps/spec/formats/read.ts";
+import { volumesDirectory } from "../../src/apps/spec/model/volumes.ts";
 import { skipReason } from "./cluster.ts";
 import { checkQuadletOptions, compareOptions } from "./container-options.ts";
 import { failureSetup, failures } from "./failures.ts";

@@ -4,7 +4,7 @@ import { cpSync, existsSync, readFileSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import process from "node:process";
 import { fileURLToPath } from "node:url";
-import type { ReplicaView } from "../../src/apps/services/core/views.ts";
+import type { ReplicaView } from "../../src/apps/rollout/controller/core/views/views.ts";
 import { executable, skipReason } from "./cluster.ts";
 import { type Host, type Lab, until } from "./hosts.ts";
 import type { ImageName } from "./image-recipes.ts";

@@ -2,12 +2,12 @@
 import { execFileSync } from "node:child_process";
 import { existsSync, mkdirSync, readdirSync, readFileSync } from "node:fs";
 import tap, { test } from "tap";
-import { leaseSliceOf, watchdogUnitOf } from "../../src/apps/replicas/core/lease-units.ts";
-import { Freezer, freezerHostOf } from "../../src/apps/replicas/host/freezer.ts";
-import { LocalReplicas } from "../../src/apps/replicas/host/local-replicas.ts";
-import { replicaOptions } from "../../src/apps/replicas/host/open-driver.ts";
-import { ReplicaDriver } from "../../src/apps/replicas/host/replica-driver.ts";
-import { settingsOptions } from "../../src/apps/spec/replica-unit.ts";
+import { leaseSliceOf, watchdogUnitOf } from "../../src/apps/replicas/driver/core/lease-units.ts";
+import { Freezer, freezerHostOf } from "../../src/apps/replicas/driver/host/freezer.ts";
+import { LocalReplicas } from "../../src/apps/replicas/driver/host/local-replicas.ts";
+import { replicaOptions } from "../../src/apps/replicas/driver/host/open-driver.ts";
+import { ReplicaDriver } from "../../src/apps/replicas/driver/host/replica-driver.ts";
+import { settingsOptions } from "../../src/apps/spec/model/replica-unit.ts";
 import { Instant } from "../../src/base/ids.ts";
 import { silent } from "../../src/base/ports.ts";
 import { systemClock as clock } from "../../src/host/clock.ts";
@@ -15,7 +15,7 @@ import { readOrEmpty } from "../../src/host/read-file.ts";
 import { serializeUnitFile } from "../../src/units/core/unit-file.ts";
 import { probeSystemd } from "../../src/units/systemd/probe.ts";
 import { until } from "../support/until.ts";
-import { settings } from "../unit/apps/replicas/sample.ts";
+import { settings } from "../unit/apps/replicas/driver/sample.ts";
 
 tap.setTimeout(600_000);
 

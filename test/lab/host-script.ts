@@ -4,7 +4,7 @@
  */
 import { resolve } from "node:path";
 import process from "node:process";
-import { volumesDirectory } from "../../src/apps/spec/volumes.ts";
+import { volumesDirectory } from "../../src/apps/spec/model/volumes.ts";
 import { stockRoot } from "./stock-root.ts";
 
 /**

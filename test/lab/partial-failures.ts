@@ -1,5 +1,5 @@
 /** The faults that leave a host partly working, for partial-failure-steps.ts and test/bench/availability.ts. */
-import type { ClusterProblem } from "../../src/apps/alerts/core/views.ts";
+import type { ClusterProblem } from "../../src/apps/monitoring/alerts/core/views.ts";
 import { rawRequest } from "../support/raw-request.ts";
 import { inTime } from "../support/until.ts";
 import type { Drive } from "./drive.ts";

@@ -5,9 +5,9 @@
 import assert from "node:assert/strict";
 import { readdirSync, readFileSync } from "node:fs";
 import tap, { test } from "tap";
-import type { ImageView } from "../../src/apps/images/core/views.ts";
-import type { ServiceStatus, VersionView } from "../../src/apps/services/core/views.ts";
-import { shortDigest } from "../../src/apps/spec/image.ts";
+import type { ImageView } from "../../src/apps/replicas/images/core/views.ts";
+import type { ServiceStatus, VersionView } from "../../src/apps/rollout/controller/core/views/views.ts";
+import { shortDigest } from "../../src/apps/spec/model/image.ts";
 import { readDrills } from "../support/drill/page.ts";
 import { onlyInLongRuns } from "../support/repetitions.ts";
 import { skipReason } from "./cluster.ts";

@@ -2,10 +2,10 @@
 import assert from "node:assert/strict";
 import { X509Certificate } from "node:crypto";
 import { dirname } from "node:path";
-import type { CheckResult } from "../../src/doctor/core/checks.ts";
-import { identityOf } from "../../src/trust/core/identity.ts";
-import { trustPrefix } from "../../src/trust/core/records.ts";
-import { issue, newKeyPair } from "../../src/trust/host/ca.ts";
+import type { CheckResult } from "../../src/cli/doctor/core/checks.ts";
+import { identityOf } from "../../src/cluster/trust/core/identity.ts";
+import { trustPrefix } from "../../src/cluster/trust/core/records.ts";
+import { issue, newKeyPair } from "../../src/cluster/trust/host/ca.ts";
 import { rawRequest } from "../support/raw-request.ts";
 import { executable } from "./cluster.ts";
 import { type Host, until } from "./hosts.ts";

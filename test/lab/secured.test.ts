@@ -4,7 +4,7 @@
  */
 
 import tap, { test } from "tap";
-import { formatToken, parseToken } from "../../src/trust/core/token.ts";
+import { formatToken, parseToken } from "../../src/cluster/trust/core/token.ts";
 import { onlyInLongRuns } from "../support/repetitions.ts";
 import { skipReason } from "./cluster.ts";
 import { Lab, until } from "./hosts.ts";

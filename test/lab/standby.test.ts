@@ -4,7 +4,11 @@
  */
 import { existsSync, readdirSync } from "node:fs";
 import tap, { test } from "tap";
-import { isSnapshotName, type Snapshot, sortedSnapshots } from "../../src/apps/replicas/core/pool-layout.ts";
+import {
+  isSnapshotName,
+  type Snapshot,
+  sortedSnapshots,
+} from "../../src/apps/replicas/driver/core/pool-layout.ts";
 import { useCheapKeys } from "../support/restic-key.ts";
 import { sharedPath } from "./host-script.ts";
 import { type Host, Lab, until } from "./hosts.ts";

@@ -5,7 +5,7 @@
  */
 
 import type { Test } from "tap";
-import type { AgentStatus } from "../../src/status/document.ts";
+import type { AgentStatus } from "../../src/cluster/status/document.ts";
 import { installed, serviceOf } from "./agent-service.ts";
 import { Cluster, executable } from "./cluster.ts";
 import { type Life, livesOf, livingOn, overlaps } from "./copies.ts";

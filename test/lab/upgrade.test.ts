@@ -1,6 +1,6 @@
 /** Upgrades that fail, on a server and a worker. */
 import tap, { test } from "tap";
-import { installScript } from "../../src/setup/core/remote-scripts.ts";
+import { installScript } from "../../src/cli/setup/procedures/core/remote-scripts.ts";
 import { builtVersion, writeNextRelease } from "../support/next-release.ts";
 import { onlyInLongRuns } from "../support/repetitions.ts";
 import { skipReason } from "./cluster.ts";

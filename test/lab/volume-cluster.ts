@@ -2,9 +2,9 @@
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import type { Test } from "tap";
-import type { ServiceStatus } from "../../src/apps/services/core/views.ts";
-import type { VolumeView } from "../../src/apps/volumes/core/views.ts";
-import type { AgentStatus } from "../../src/status/document.ts";
+import type { VolumeView } from "../../src/apps/data/volumes/core/views.ts";
+import type { ServiceStatus } from "../../src/apps/rollout/controller/core/views/views.ts";
+import type { AgentStatus } from "../../src/cluster/status/document.ts";
 import { readDrills, type Step } from "../support/drill/page.ts";
 import { skipReason } from "./cluster.ts";
 import { type Host, type Lab, type Outcome, until } from "./hosts.ts";

@@ -1,7 +1,7 @@
-/** The checker for mutants of the value files: runs test/unit/storage/level/value-crash-run.ts for `--count` seeds from `--seed`. */
+/** The checker for mutants of the value files: runs test/unit/store/storage/level/value-crash-run.ts for `--count` seeds from `--seed`. */
 import process from "node:process";
 import { parseArgs } from "node:util";
-import { valueCrashRun } from "../unit/storage/level/value-crash-run.ts";
+import { valueCrashRun } from "../unit/store/storage/level/value-crash-run.ts";
 
 const { values } = parseArgs({
   options: { seed: { type: "string", default: "1" }, count: { type: "string", default: "1" } },

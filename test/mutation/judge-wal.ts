@@ -1,10 +1,10 @@
 /**
  * The judge of the log's mutants: `node test/mutation/judge-wal.ts --seed N --count M` runs lives of the real log on simulated
- * disks (test/unit/storage/wal/crash-run.ts) and ends with exit code 1 at the first that came back wrong.
+ * disks (test/unit/store/storage/wal/crash-run.ts) and ends with exit code 1 at the first that came back wrong.
  */
 import process from "node:process";
 import { parseArgs } from "node:util";
-import { crashRun } from "../unit/storage/wal/crash-run.ts";
+import { crashRun } from "../unit/store/storage/wal/crash-run.ts";
 
 /** Crashes in one life. */
 const rounds = 12;

@@ -1,11 +1,11 @@
 /** Mutants of volume binding, handover, primaries, bad releases and the confinement of deployers. */
 import { detectedBy, type Mutant } from "./mutant.ts";
 
-const core = "src/apps/services/core";
-const slots = "test/unit/apps/volumes/slots.test.ts";
-const replicaSet = "test/unit/apps/services/replica-set.test.ts";
-const badRelease = "test/unit/apps/services/shell/bad-release.test.ts";
-const deployers = "test/unit/apps/services/shell/deployers.test.ts";
+const core = "src/apps/rollout/controller/core";
+const slots = "test/unit/apps/data/volumes/slots.test.ts";
+const replicaSet = "test/unit/apps/rollout/controller/replica-set.test.ts";
+const badRelease = "test/unit/apps/rollout/controller/shell/bad-release.test.ts";
+const deployers = "test/unit/apps/deploy/services/deployers.test.ts";
 const mixedCommands = detectedBy("test/fuzz/grants.test.ts", "nothing outside a grant changes");
 const randomEdits = { judge: "edits", seedsMax: 400 } as const;
 
@@ -50,7 +50,7 @@ export const deployMutants: readonly Mutant[] = [
   {
     name: "restore-follows-readers",
     what: "a restore also replaces the volumes that a reading service mounts",
-    file: "src/apps/volumes/core/groups.ts",
+    file: "src/apps/data/volumes/core/groups.ts",
     find: "(!mount.readOnly || mount.target === podMountPoint) &&",
     replace: "",
     ...randomEdits,
@@ -60,7 +60,7 @@ export const deployMutants: readonly Mutant[] = [
   {
     name: "members-share-volume",
     what: "the members of a database do not get a directory each by default",
-    file: "src/apps/spec/mounts.ts",
+    file: "src/apps/spec/model/mounts.ts",
     find: "return primary !== undefined || replicaSet !== undefined;",
     replace: "return false;",
     ...randomEdits,
@@ -69,7 +69,7 @@ export const deployMutants: readonly Mutant[] = [
   {
     name: "prune-never-finished",
     what: "the leader leaves the pruning after a rollout to the client",
-    file: "src/apps/projects/shell/procedures.ts",
+    file: "src/apps/deploy/projects/shell/procedures.ts",
     find: "while (operation.record.result.pruning.length > 0) await this.#pruneSome(operation);",
     replace: "",
     ...randomEdits,
@@ -77,7 +77,7 @@ export const deployMutants: readonly Mutant[] = [
   {
     name: "operation-not-resumed",
     what: "a new leader fails the operations of its predecessor",
-    file: "src/apps/operations/core/records.ts",
+    file: "src/apps/rollout/operations/core/records.ts",
     find: "if (wallMs - operation.startedAt > operationLimits.resumeWithinMs)",
     replace: "",
     ...randomEdits,

@@ -1,7 +1,7 @@
 /** Mutants of the diagnosis and the eviction of faulty hosts. */
 import { detectedBy, type Mutant } from "./mutant.ts";
 
-const core = "src/apps/health/core";
+const core = "src/apps/monitoring/health/core";
 const simulation = "test/simulation/faulty-hosts.test.ts";
 
 export const hostMutants: readonly Mutant[] = [

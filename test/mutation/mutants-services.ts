@@ -1,7 +1,7 @@
 /** Mutants of the service controller. The checks are in test/simulation/cluster/deployer.ts. */
 import type { Mutant } from "./mutant.ts";
 
-const core = "src/apps/services/core";
+const core = "src/apps/rollout/controller/core";
 
 const failoverMutants = [
   {
@@ -94,7 +94,7 @@ export const serviceMutants: readonly Mutant[] = [
   {
     name: "update-repeats-failed-image",
     what: "an automatic update tries a digest again after its rollout has failed",
-    file: "src/apps/images/shell/updates.ts",
+    file: "src/apps/replicas/images/shell/updates.ts",
     find: "wasTried(pin.digest, state, catalog)",
     replace: "!(state && catalog)",
   },
@@ -115,7 +115,7 @@ export const serviceMutants: readonly Mutant[] = [
   {
     name: "volume-two-writers",
     what: "a host starts a replica while its predecessor still has the volume",
-    file: "src/apps/replicas/core/volume-gate.ts",
+    file: "src/apps/replicas/driver/core/volume-gate.ts",
     find: "for (const other of running) {",
     replace: "for (const other of running.slice(0, 0)) {",
   },
@@ -138,28 +138,28 @@ export const serviceMutants: readonly Mutant[] = [
   {
     name: "volume-path-not-data",
     what: "the host path of a single replica does not tie it to its host",
-    file: "src/apps/spec/mounts.ts",
+    file: "src/apps/spec/model/mounts.ts",
     find: "includes(mount) && !failsOver(spec)",
     replace: "includes(mount) && failsOver(spec)",
   },
   {
     name: "volume-move-without-last-pass",
     what: "a move loses what was written during the live pass",
-    file: "src/apps/volumes/shell/operations.ts",
+    file: "src/apps/data/volumes/shell/operations.ts",
     find: "await pass(true);",
     replace: "",
   },
   {
     name: "volume-outdated-copy",
     what: "a volume that returns to a host uses the copy that it left there",
-    file: "src/apps/volumes/core/tasks.ts",
+    file: "src/apps/data/volumes/core/tasks.ts",
     find: "generation: id };",
     replace: "generation: 0 };",
   },
   {
     name: "volume-replaced-data-deleted",
     what: "starting empty deletes the old data",
-    file: "src/apps/volumes/shell/leader.ts",
+    file: "src/apps/data/volumes/shell/leader.ts",
     find: "await this.settle(to, volumes);",
     replace:
       'for (const volume of volumes) for (const machine of [to, volume.machine]) await this.#tidy(machine, (limit) => hosts.delete({ ...volume, machine }, "any", limit));',
@@ -167,7 +167,7 @@ export const serviceMutants: readonly Mutant[] = [
   {
     name: "volume-task-never-ends",
     what: "a new leader leaves the replicas of an interrupted task stopped",
-    file: "src/apps/volumes/shell/maintenance.ts",
+    file: "src/apps/data/volumes/shell/maintenance.ts",
     find: "await leader.failOrphans();",
     replace: "",
   },

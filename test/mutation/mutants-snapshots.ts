@@ -5,20 +5,20 @@ export const snapshotMutants: readonly Mutant[] = [
   {
     name: "trimmed-term-wrong",
     what: "a snapshot at a trimmed entry carries the term of the oldest trimmed entry",
-    file: "src/raft/log.ts",
+    file: "src/store/raft/log.ts",
     find: "if (terms[i]!.index <= index) return terms[i]!.term;",
     replace: "if (terms[i]!.index <= index) return terms[index < this.#base.index ? 0 : i]!.term;",
     ...detectedBy(
-      "test/unit/server/replication/log-trimming.test.ts",
+      "test/unit/store/server/replication/log-trimming.test.ts",
       "a snapshot can stand at a trimmed entry",
     ),
   },
   {
     name: "rebuild-ends-early",
     what: "a rebuild applies only the first batch of the retained log",
-    file: "src/storage/wal/recovery.ts",
+    file: "src/store/storage/wal/recovery.ts",
     find: "if (entries.at(-1)?.index === end.index) return;",
     replace: "if (entries.length > 0) return;",
-    ...detectedBy("test/unit/storage/wal/base.test.ts", "a start begins at the newest snapshot"),
+    ...detectedBy("test/unit/store/storage/wal/base.test.ts", "a start begins at the newest snapshot"),
   },
 ];

@@ -1,7 +1,7 @@
 /** Mutants of standbys: one for each rule of test/simulation/standby. */
 import { detectedBy, type Mutant } from "./mutant.ts";
 
-const standby = "src/apps/volumes/standby";
+const standby = "src/apps/data/volumes/standby";
 const simulated = { judge: "standby", seedsMax: 200 } as const;
 
 export const standbyMutants: readonly Mutant[] = [

@@ -1,8 +1,8 @@
 /** Mutants of the database's value files. */
 import type { Mutant } from "./mutant.ts";
 
-const writer = "src/storage/level/batch-writer.ts";
-const appender = "src/storage/level/values/appender.ts";
+const writer = "src/store/storage/level/batch-writer.ts";
+const appender = "src/store/storage/level/values/appender.ts";
 
 const edits: readonly Omit<Mutant, "judge" | "seedsMax">[] = [
   {
@@ -50,7 +50,7 @@ const edits: readonly Omit<Mutant, "judge" | "seedsMax">[] = [
   {
     name: "pinned-value-file-removed",
     what: "a value file is removed while a snapshot still reads it",
-    file: "src/storage/level/values/retired-files.ts",
+    file: "src/store/storage/level/values/retired-files.ts",
     find: "if (pins.size > 0) continue;",
     replace: "",
   },

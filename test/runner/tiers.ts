@@ -50,7 +50,7 @@ const long = [
   "test/lab/reach.test.ts",
   "test/lab/registry.test.ts",
   // The same scenarios on HAProxy 3, and the machine's HAProxy in proxy-gate, ingress and planned.
-  "test/unit/apps/ingress/proxy.test.ts",
+  "test/unit/apps/traffic/ingress/proxy.test.ts",
   // The overlay in network, the simulation of the ingress address, and a witness in upgrade/agent-upgrade.test.ts.
   "test/lab/ingress-address.test.ts",
   "test/lab/nat.test.ts",

@@ -1,13 +1,13 @@
 /** The leader's and the hosts' work on the ingress address, over a model of the store, the kernels and one Ethernet segment. */
 
-import { type ArpSender, decodeArp, encodeArp } from "../../src/apps/ingress/address/core/arp.ts";
-import { addressViewOf } from "../../src/apps/ingress/address/core/observe.ts";
-import { type Health, HostAddress } from "../../src/apps/ingress/address/shell/host-address.ts";
-import { AddressLeader } from "../../src/apps/ingress/address/shell/leader.ts";
-import { type AddressSettings, ingressAddressKey } from "../../src/apps/spec/ingress.ts";
+import { type AddressSettings, ingressAddressKey } from "../../src/apps/spec/model/ingress.ts";
+import { type ArpSender, decodeArp, encodeArp } from "../../src/apps/traffic/ingress/address/core/arp.ts";
+import { addressViewOf } from "../../src/apps/traffic/ingress/address/core/observe.ts";
+import { type Health, HostAddress } from "../../src/apps/traffic/ingress/address/shell/host-address.ts";
+import { AddressLeader } from "../../src/apps/traffic/ingress/address/shell/leader.ts";
 import { silent } from "../../src/base/ports.ts";
 import { sleep } from "../../src/base/sleep.ts";
-import { KvError } from "../../src/store/kv.ts";
+import { KvError } from "../../src/store/state/kv.ts";
 import { MachineTable } from "../../src/units/core/machine-table.ts";
 import type { StoredRecord } from "../../src/units/core/registry.ts";
 import type { AddressReport } from "../../src/units/core/report.ts";

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { test } from "tap";
-import type { AddressSettings } from "../../src/apps/spec/ingress.ts";
+import type { AddressSettings } from "../../src/apps/spec/model/ingress.ts";
 import { repetitions } from "../support/repetitions.ts";
 import { AddressWorld, address, type SimHost } from "./address-world.ts";
 

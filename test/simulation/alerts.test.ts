@@ -1,21 +1,21 @@
 /** The alert loop with seeded host failures, leader changes, store faults and a receiver that fails. */
 
 import { test } from "tap";
-import { alertLimits, alertsKey } from "../../src/apps/alerts/core/state.ts";
-import { AlertOperations } from "../../src/apps/alerts/shell/operations.ts";
-import { rejectionsKey } from "../../src/apps/ingress/core/hold.ts";
-import { backendName } from "../../src/apps/ingress/core/names.ts";
-import { RouteHistoryLog } from "../../src/apps/ingress/core/route-history.ts";
-import { noRequests } from "../../src/apps/ingress/core/state.ts";
-import { operationKey } from "../../src/apps/operations/core/records.ts";
-import { Secrets } from "../../src/apps/secrets/shell/store.ts";
-import { Catalog } from "../../src/apps/services/core/catalog.ts";
-import { TimelineStore } from "../../src/apps/timeline/shell/store.ts";
+import { alertLimits, alertsKey } from "../../src/apps/monitoring/alerts/core/state.ts";
+import { AlertOperations } from "../../src/apps/monitoring/alerts/shell/operations.ts";
+import { Secrets } from "../../src/apps/replicas/secrets/shell/store.ts";
+import { Catalog } from "../../src/apps/rollout/controller/core/catalog.ts";
+import { operationKey } from "../../src/apps/rollout/operations/core/records.ts";
+import { TimelineStore } from "../../src/apps/rollout/timeline/shell/store.ts";
+import { rejectionsKey } from "../../src/apps/traffic/ingress/core/hold.ts";
+import { backendName } from "../../src/apps/traffic/ingress/core/names.ts";
+import { RouteHistoryLog } from "../../src/apps/traffic/ingress/core/route-history.ts";
+import { noRequests } from "../../src/apps/traffic/ingress/core/state.ts";
 import { highestFormat } from "../../src/base/format.ts";
 import { silent } from "../../src/base/ports.ts";
 import { sleep } from "../../src/base/sleep.ts";
-import { sharedProblems } from "../../src/status/shared-problems.ts";
-import { KvError } from "../../src/store/kv.ts";
+import { sharedProblems } from "../../src/cluster/status/shared-problems.ts";
+import { KvError } from "../../src/store/state/kv.ts";
 import { MachineTable } from "../../src/units/core/machine-table.ts";
 import { Registry } from "../../src/units/core/registry.ts";
 import { MemoryKv } from "../support/memory-kv.ts";

@@ -3,10 +3,10 @@
  * Entries are compared by index, term and data; the state of a machine is a chain of hashes over what it applied.
  */
 import { Index, type MemberId, type Term } from "../../src/base/ids.ts";
-import { encodeConfiguration } from "../../src/raft/configuration.ts";
-import { nameOf } from "../../src/raft/effects.ts";
-import type { Configuration, Entry, EntryId, SnapshotMeta } from "../../src/raft/entry.ts";
-import type { Raft } from "../../src/raft/raft.ts";
+import { encodeConfiguration } from "../../src/store/raft/configuration.ts";
+import { nameOf } from "../../src/store/raft/effects.ts";
+import type { Configuration, Entry, EntryId, SnapshotMeta } from "../../src/store/raft/entry.ts";
+import type { Raft } from "../../src/store/raft/raft.ts";
 
 /** A broken promise; the run ends there. */
 export class Violation extends Error {}

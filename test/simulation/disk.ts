@@ -3,10 +3,10 @@
  * platter: what was synced, and any prefix of the rest.
  */
 import { Index, Term } from "../../src/base/ids.ts";
-import { ConfigurationHistory } from "../../src/raft/configuration.ts";
-import { Entries } from "../../src/raft/entries.ts";
-import type { Configuration, Entry, EntryId, HardState, SnapshotMeta } from "../../src/raft/entry.ts";
-import type { RaftEffect } from "../../src/raft/event.ts";
+import { ConfigurationHistory } from "../../src/store/raft/configuration.ts";
+import { Entries } from "../../src/store/raft/entries.ts";
+import type { Configuration, Entry, EntryId, HardState, SnapshotMeta } from "../../src/store/raft/entry.ts";
+import type { RaftEffect } from "../../src/store/raft/event.ts";
 
 /** A `persist` effect. */
 export type Persist = Extract<RaftEffect, { type: "persist" }>;

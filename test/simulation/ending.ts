@@ -3,8 +3,8 @@
  * cut at a time, that nobody can disturb it, and that a leader who hears nobody makes room for another.
  */
 import type { MemberId } from "../../src/base/ids.ts";
-import { everybody } from "../../src/raft/quorum.ts";
-import { configurationOf } from "../../src/raft/raft.ts";
+import { everybody } from "../../src/store/raft/quorum.ts";
+import { configurationOf } from "../../src/store/raft/raft.ts";
 import type { Agenda } from "../support/agenda.ts";
 import { type Checks, Violation } from "./checks.ts";
 import type { SimulatedMember } from "./member.ts";

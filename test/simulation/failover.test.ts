@@ -1,9 +1,9 @@
-/** The table of events in apps/volumes/standby/FAILOVER.md, and the short form of `standby/run.ts --gated`. */
+/** The table of events in apps/data/volumes/standby/FAILOVER.md, and the short form of `standby/run.ts --gated`. */
 import { test } from "tap";
-import { promiseFacts } from "../../src/apps/projects/core/status.ts";
-import { standbyProblems } from "../../src/apps/services/core/standby-problems.ts";
-import { Lease, roundRate } from "../../src/apps/volumes/standby/core/lease.ts";
-import { Grantor } from "../../src/apps/volumes/standby/shell/grantor.ts";
+import { Lease, roundRate } from "../../src/apps/data/volumes/standby/core/lease.ts";
+import { Grantor } from "../../src/apps/data/volumes/standby/shell/grantor.ts";
+import { promiseFacts } from "../../src/apps/deploy/projects/core/status.ts";
+import { standbyProblems } from "../../src/apps/rollout/controller/core/standby/standby-problems.ts";
 import { repetitions } from "../support/repetitions.ts";
 import { runFailoverSequence } from "./standby/failover-sequence.ts";
 import { GatedProject } from "./standby/gated.ts";

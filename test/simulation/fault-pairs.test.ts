@@ -1,7 +1,7 @@
 /** Several projects under one or two faults. Each seed runs with and without eviction, and no project may be served worse with it. */
 import { test } from "tap";
-import { storeKey } from "../../src/apps/services/core/records.ts";
-import { ingressAddressKey } from "../../src/apps/spec/ingress.ts";
+import { storeKey } from "../../src/apps/rollout/controller/core/records.ts";
+import { ingressAddressKey } from "../../src/apps/spec/model/ingress.ts";
 import { yieldsAddress } from "../../src/units/core/host-state.ts";
 import { put } from "../../src/units/core/registry-writes.ts";
 import { healthWorld } from "../support/health-world.ts";

@@ -1,8 +1,8 @@
 /** Hosts that half fail, with the real checks, diagnosis, controller and engine in virtual time. */
 
 import { test } from "tap";
-import { candidatesIn } from "../../src/apps/ingress/address/core/observe.ts";
-import { verdictOf } from "../../src/apps/services/core/verdict.ts";
+import { verdictOf } from "../../src/apps/rollout/controller/core/views/verdict.ts";
+import { candidatesIn } from "../../src/apps/traffic/ingress/address/core/observe.ts";
 import { diskFaults } from "../../src/units/core/host-checks.ts";
 import { currentHostStates } from "../../src/units/core/host-record.ts";
 import { registryKeys } from "../../src/units/core/registry.ts";

@@ -1,7 +1,7 @@
 /** Which routes of a project hold their responses for its standby. */
 import { test } from "tap";
-import { assertReplicationOptionKnown } from "../../src/apps/services/core/gate.ts";
-import { routesIn } from "../../src/apps/spec/endpoints.ts";
+import { assertReplicationOptionKnown } from "../../src/apps/rollout/controller/core/standby/gate.ts";
+import { routesIn } from "../../src/apps/spec/model/endpoints.ts";
 import { formats } from "../../src/base/format.ts";
 import { Project } from "./standby/project.ts";
 

@@ -1,6 +1,6 @@
 /** The protection of routes and internal networks, through seeded deploys, lost hosts and new leaders. */
 import { test } from "tap";
-import { isInProgress } from "../../src/apps/services/core/records.ts";
+import { isInProgress } from "../../src/apps/rollout/controller/core/records.ts";
 import { sleep } from "../../src/base/sleep.ts";
 import { seededRandom } from "../support/random.ts";
 import { repetitions } from "../support/repetitions.ts";

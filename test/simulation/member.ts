@@ -1,12 +1,12 @@
 /** One simulated server: a raft core, its disk, its state machine, and the small shell between them. */
 import { Index, Instant, type MemberId } from "../../src/base/ids.ts";
-import { Entries } from "../../src/raft/entries.ts";
-import type { Configuration, SnapshotMeta } from "../../src/raft/entry.ts";
-import type { RaftEffect, RaftEvent } from "../../src/raft/event.ts";
-import type { Message } from "../../src/raft/message.ts";
-import { createRaft, type Raft, type RaftOptions } from "../../src/raft/raft.ts";
-import { installSnapshot, isSnapshotNeeded } from "../../src/raft/snapshot.ts";
-import { step } from "../../src/raft/step.ts";
+import { Entries } from "../../src/store/raft/entries.ts";
+import type { Configuration, SnapshotMeta } from "../../src/store/raft/entry.ts";
+import type { RaftEffect, RaftEvent } from "../../src/store/raft/event.ts";
+import type { Message } from "../../src/store/raft/message.ts";
+import { createRaft, type Raft, type RaftOptions } from "../../src/store/raft/raft.ts";
+import { installSnapshot, isSnapshotNeeded } from "../../src/store/raft/snapshot.ts";
+import { step } from "../../src/store/raft/step.ts";
 import type { Agenda } from "../support/agenda.ts";
 import type { UnstampedEvent } from "../support/raft-event.ts";
 import { footprint, regressions, violations } from "../support/raft-invariants.ts";

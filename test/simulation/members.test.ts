@@ -3,7 +3,7 @@
  * is down, at most one replica has the traffic, and in the end all members run on their own data without a further command.
  */
 import { test } from "tap";
-import { ServiceError } from "../../src/records/core/service-error.ts";
+import { ServiceError } from "../../src/cluster/records/core/service-error.ts";
 import { databaseWorld, db, host, siblings } from "../support/database-world.ts";
 import { seededRandom } from "../support/random.ts";
 

@@ -4,7 +4,7 @@
  */
 import assert from "node:assert/strict";
 import tap, { type Test, test } from "tap";
-import { isInProgress, type ServiceState } from "../../src/apps/services/core/records.ts";
+import { isInProgress, type ServiceState } from "../../src/apps/rollout/controller/core/records.ts";
 import { seededRandom } from "../support/random.ts";
 import { repetitions } from "../support/repetitions.ts";
 import { servicesWorld, spec } from "../support/services-world.ts";

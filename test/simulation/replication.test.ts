@@ -1,6 +1,6 @@
 /** The `Replication` setting of a project with a standby: its default, who may change it, and what a change restarts. */
 import { test } from "tap";
-import { withReplication } from "../../src/apps/services/core/standby.ts";
+import { withReplication } from "../../src/apps/rollout/controller/core/standby/standby.ts";
 import { formats } from "../../src/base/format.ts";
 import { Project } from "./standby/project.ts";
 

@@ -1,8 +1,8 @@
 /** Scenarios of a project with a standby, and the short form of standby/run.ts. Each also checks the rules of standby/project.ts. */
 import { test } from "tap";
-import { standbyFindings } from "../../src/apps/alerts/core/standby.ts";
-import { lossOutcomeText } from "../../src/apps/projects/core/status.ts";
-import { ServiceError } from "../../src/records/core/service-error.ts";
+import { lossOutcomeText } from "../../src/apps/deploy/projects/core/status.ts";
+import { standbyFindings } from "../../src/apps/monitoring/alerts/core/standby.ts";
+import { ServiceError } from "../../src/cluster/records/core/service-error.ts";
 import { repetitions } from "../support/repetitions.ts";
 import { imagesWithVolumes } from "./edits/image-volumes.ts";
 import { Project } from "./standby/project.ts";

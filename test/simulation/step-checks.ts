@@ -1,5 +1,5 @@
 /** What one event may and must do at one member, seen from its effects. */
-import type { RaftEffect, RaftEvent } from "../../src/raft/event.ts";
+import type { RaftEffect, RaftEvent } from "../../src/store/raft/event.ts";
 import type { Footprint } from "../support/raft-invariants.ts";
 
 /** Sentences that do not hold after this step; empty when all is well. */

@@ -3,14 +3,14 @@
  * some responses are lost. The keys live exactly as long as the service or its volume, and a removed service's certificates stay revoked.
  */
 import { test } from "tap";
-import { StoreAccessLeader } from "../../src/apps/store-access/shell/leader.ts";
+import { StoreAccessLeader } from "../../src/apps/replicas/store-access/shell/leader.ts";
 import { AgentError } from "../../src/base/errors.ts";
 import { silent } from "../../src/base/ports.ts";
 import { sleep } from "../../src/base/sleep.ts";
-import { TrustError } from "../../src/trust/core/errors.ts";
-import { servicePrefixOf } from "../../src/trust/core/service-access.ts";
-import { RecordStore } from "../../src/trust/shell/record-store.ts";
-import { ServiceAccounts } from "../../src/trust/shell/service-accounts.ts";
+import { TrustError } from "../../src/cluster/trust/core/errors.ts";
+import { servicePrefixOf } from "../../src/cluster/trust/core/service-access.ts";
+import { RecordStore } from "../../src/cluster/trust/shell/record-store.ts";
+import { ServiceAccounts } from "../../src/cluster/trust/shell/service-accounts.ts";
 import { databaseWorld, db } from "../support/database-world.ts";
 import { seededRandom } from "../support/random.ts";
 

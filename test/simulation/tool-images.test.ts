@@ -1,9 +1,9 @@
 /** The record of HAProxy's image, with seeded restarts, store faults, registry outages and a tag that moves. */
 import { test } from "tap";
-import { knownImages, requestedImage } from "../../src/apps/images/core/records.ts";
-import { toolImage, toolVersion } from "../../src/apps/images/core/tools.ts";
-import { ImageRecords } from "../../src/apps/images/shell/image-records.ts";
-import { pinTool, refreshTool } from "../../src/apps/images/shell/tool-pins.ts";
+import { knownImages, requestedImage } from "../../src/apps/replicas/images/core/records.ts";
+import { toolImage, toolVersion } from "../../src/apps/replicas/images/core/tools.ts";
+import { ImageRecords } from "../../src/apps/replicas/images/shell/image-records.ts";
+import { pinTool, refreshTool } from "../../src/apps/replicas/images/shell/tool-pins.ts";
 import { AgentError } from "../../src/base/errors.ts";
 import { silent } from "../../src/base/ports.ts";
 import { systemClock as clock } from "../../src/host/clock.ts";

@@ -1,10 +1,10 @@
 /** The upgrade's cores against simulated hosts that crash, lose requests and get bad executables, and an admin who intervenes. */
 import assert from "node:assert/strict";
 import { test } from "tap";
-import type { Cluster, Response } from "../../src/upgrade/core/cluster.ts";
-import { cancel, resume, start } from "../../src/upgrade/core/commands.ts";
-import { UpgradeError } from "../../src/upgrade/core/errors.ts";
-import { hostsToAsk, nextStep, progressOf } from "../../src/upgrade/core/plan.ts";
+import type { Cluster, Response } from "../../src/agent/upgrade/core/cluster.ts";
+import { cancel, resume, start } from "../../src/agent/upgrade/core/commands.ts";
+import { UpgradeError } from "../../src/agent/upgrade/core/errors.ts";
+import { hostsToAsk, nextStep, progressOf } from "../../src/agent/upgrade/core/plan.ts";
 import {
   type Action,
   isUnfinished,
@@ -15,7 +15,7 @@ import {
   type Trial,
   trialId,
   type Upgrade,
-} from "../../src/upgrade/core/records.ts";
+} from "../../src/agent/upgrade/core/records.ts";
 import { type SeededRandom, seededRandom } from "../support/random.ts";
 import { repetitions } from "../support/repetitions.ts";
 import { serversNamed } from "../support/servers.ts";

@@ -4,11 +4,11 @@
  * the cluster has to come to agree: safety is checked at every step, liveness at the end.
  */
 import { MemberId } from "../../src/base/ids.ts";
-import { emptyConfiguration, encodeConfiguration, votersOnly } from "../../src/raft/configuration.ts";
-import { Entries } from "../../src/raft/entries.ts";
-import type { Configuration } from "../../src/raft/entry.ts";
-import type { Message } from "../../src/raft/message.ts";
-import { configurationOf } from "../../src/raft/raft.ts";
+import { emptyConfiguration, encodeConfiguration, votersOnly } from "../../src/store/raft/configuration.ts";
+import { Entries } from "../../src/store/raft/entries.ts";
+import type { Configuration } from "../../src/store/raft/entry.ts";
+import type { Message } from "../../src/store/raft/message.ts";
+import { configurationOf } from "../../src/store/raft/raft.ts";
 import { Agenda } from "../support/agenda.ts";
 import { describeMessage } from "../support/describe.ts";
 import { seededRandom } from "../support/random.ts";

@@ -1,8 +1,8 @@
 /** The routes of the status and the network, as an agent serves them. */
 
-import { serveRoutes, unknownRoutes } from "../../src/api/serve-routes.ts";
+import { statusRoutes } from "../../src/cluster/status/routes.ts";
+import { serveRoutes, unknownRoutes } from "../../src/host/routes/serve-routes.ts";
 import { networkRoutes } from "../../src/network/api/routes.ts";
-import { statusRoutes } from "../../src/status/routes.ts";
 
 export function agentApi(options, modules) {
   return async (app) => {

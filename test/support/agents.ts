@@ -6,9 +6,9 @@ import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { type Agent, startAgent } from "../../src/agent/agent.ts";
+import { parseConfig } from "../../src/agent/config/config.ts";
+import type { RunFlags } from "../../src/agent/config/flags.ts";
 import type { Logger } from "../../src/base/ports.ts";
-import { parseConfig } from "../../src/config/config.ts";
-import type { RunFlags } from "../../src/config/flags.ts";
 import { SystemRandom, systemClock } from "../../src/host/clock.ts";
 import { freePorts } from "./ports.ts";
 

@@ -1,13 +1,13 @@
 /** Users, roles and leases without a store around them: what the tests of auth drive. */
 import { LeaseId } from "../../src/base/ids.ts";
-import type { AdminRequest, AdminRpc } from "../../src/store/admin.ts";
-import { Auth } from "../../src/store/auth/auth.ts";
-import type { AuthCommand, AuthKind } from "../../src/store/auth/commands.ts";
-import type { CommandRequests } from "../../src/store/command.ts";
-import { KvError } from "../../src/store/errors.ts";
-import type { Caller } from "../../src/store/kv.ts";
-import type { RowWrite, StoreWrite } from "../../src/store/storage.ts";
-import { PermissionType } from "../../src/store/wire/admin-messages.ts";
+import type { AdminRequest, AdminRpc } from "../../src/store/state/admin.ts";
+import { Auth } from "../../src/store/state/auth/auth.ts";
+import type { AuthCommand, AuthKind } from "../../src/store/state/auth/commands.ts";
+import type { CommandRequests } from "../../src/store/state/command.ts";
+import { KvError } from "../../src/store/state/errors.ts";
+import type { Caller } from "../../src/store/state/kv.ts";
+import type { RowWrite, StoreWrite } from "../../src/store/state/storage.ts";
+import { PermissionType } from "../../src/store/state/wire/admin-messages.ts";
 
 const bytes = (text: string): Buffer => Buffer.from(text, "latin1");
 

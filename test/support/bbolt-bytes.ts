@@ -1,5 +1,5 @@
 /** Input for the bbolt reader. */
-import type { FileBytes } from "../../src/storage/bbolt/read.ts";
+import type { FileBytes } from "../../src/store/storage/bbolt/read.ts";
 
 /** A file that is wholly in memory. */
 export function bytesOf(file: Buffer): FileBytes {

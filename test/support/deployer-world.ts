@@ -1,6 +1,6 @@
 /** The services world with containers, an operator (`world.call`) and a deployer (`ci`). */
-import { targetOf } from "../../src/apps/exec/core/target.ts";
-import { Catalog } from "../../src/apps/services/core/catalog.ts";
+import { targetOf } from "../../src/apps/replicas/exec/core/target.ts";
+import { Catalog } from "../../src/apps/rollout/controller/core/catalog.ts";
 import { servicesWorld, spec } from "./services-world.ts";
 
 export const features = [

@@ -1,9 +1,9 @@
 /** Messages and entries in the words of the stories; one renderer for scenarios and simulations. */
 import type { MemberId } from "../../src/base/ids.ts";
-import { decodeConfiguration } from "../../src/raft/configuration.ts";
-import { nameOf } from "../../src/raft/effects.ts";
-import type { Entry } from "../../src/raft/entry.ts";
-import type { Message } from "../../src/raft/message.ts";
+import { decodeConfiguration } from "../../src/store/raft/configuration.ts";
+import { nameOf } from "../../src/store/raft/effects.ts";
+import type { Entry } from "../../src/store/raft/entry.ts";
+import type { Message } from "../../src/store/raft/message.ts";
 
 /** `append-entries m1 term=2 after 3@1: 4@2 5@2 commit=3`: type, sender and what matters. */
 export function describeMessage(message: Message): string {

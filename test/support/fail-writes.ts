@@ -4,7 +4,7 @@
  */
 import { registerHooks } from "node:module";
 
-const target = "/src/storage/wal/real-files.ts";
+const target = "/src/store/storage/wal/real-files.ts";
 const find = "fs.write(this.#descriptor, bytes, 0, bytes.length, position, (error, written) => {";
 const replace = `fs.write(this.#descriptor, bytes, 0, bytes.length, position, (error, written) => {
         if (globalThis.diskIsDead) error = Object.assign(new Error("EIO: i/o error, write"), { code: "EIO" });`;

@@ -1,11 +1,11 @@
 /** The pools of several hosts in memory, over the directories of FakeDisks. They refuse what real hosts refuse. */
 
-import { recordsOf, standbyIn } from "../../src/apps/replicas/core/volume-gate.ts";
-import { namesUnder } from "../../src/apps/services/core/records.ts";
-import { projectOf } from "../../src/apps/spec/names.ts";
-import { isSameName, volumeId, volumeKeyPrefix } from "../../src/apps/spec/volumes.ts";
-import { covers, newestOf } from "../../src/apps/volumes/standby/core/pool.ts";
-import { ServiceError } from "../../src/records/core/service-error.ts";
+import { covers, newestOf } from "../../src/apps/data/volumes/standby/core/pool.ts";
+import { recordsOf, standbyIn } from "../../src/apps/replicas/driver/core/volume-gate.ts";
+import { namesUnder } from "../../src/apps/rollout/controller/core/records.ts";
+import { projectOf } from "../../src/apps/spec/model/names.ts";
+import { isSameName, volumeId, volumeKeyPrefix } from "../../src/apps/spec/model/volumes.ts";
+import { ServiceError } from "../../src/cluster/records/core/service-error.ts";
 import type { FakeDisks } from "./fake-volume-hosts.ts";
 
 interface Pool {

@@ -1,9 +1,9 @@
 /** The volume directories of several hosts in memory. They follow the real rules for mounting and settling, and refuse what real hosts refuse. */
 import { Readable } from "node:stream";
-import { nextSettleStep } from "../../src/apps/replicas/core/volume-layout.ts";
-import { Catalog } from "../../src/apps/services/core/catalog.ts";
-import { isHostPath, mountVerdict, volumeId, waysOut } from "../../src/apps/spec/volumes.ts";
-import { ServiceError } from "../../src/records/core/service-error.ts";
+import { nextSettleStep } from "../../src/apps/replicas/driver/core/volume-layout.ts";
+import { Catalog } from "../../src/apps/rollout/controller/core/catalog.ts";
+import { isHostPath, mountVerdict, volumeId, waysOut } from "../../src/apps/spec/model/volumes.ts";
+import { ServiceError } from "../../src/cluster/records/core/service-error.ts";
 
 /** The content of a directory. */
 export interface Files {

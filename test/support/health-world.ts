@@ -1,7 +1,7 @@
 /** The world of database-world.ts with each host's checks, the leader's evictions, and faulty disks and links. */
-import { faultyHosts } from "../../src/apps/alerts/core/faulty-hosts.ts";
-import { Checker } from "../../src/apps/health/shell/checker.ts";
-import { HealthLeader } from "../../src/apps/health/shell/leader.ts";
+import { faultyHosts } from "../../src/apps/monitoring/alerts/core/faulty-hosts.ts";
+import { Checker } from "../../src/apps/monitoring/health/shell/checker.ts";
+import { HealthLeader } from "../../src/apps/monitoring/health/shell/leader.ts";
 import { silent } from "../../src/base/ports.ts";
 import { hostStatesIn } from "../../src/units/core/host-record.ts";
 import { isCutOff } from "../../src/units/core/host-state.ts";

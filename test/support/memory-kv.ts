@@ -8,16 +8,22 @@
 import type { CancelSignal } from "../../src/base/cancel.ts";
 import { Index, Instant } from "../../src/base/ids.ts";
 import { finish } from "../../src/base/steps.ts";
-import { checkDeleteRange, checkLeaseGrant, checkPut, checkTxn, isReadOnly } from "../../src/store/check.ts";
-import type { CommandKind, CommandOf, CommandRequests } from "../../src/store/command.ts";
-import type { CallOptions, KvClient, WatchSink, WatchStream } from "../../src/store/kv.ts";
-import { KvError, type KvErrorCode } from "../../src/store/kv.ts";
-import { leaseKeepAlive } from "../../src/store/lease/queries.ts";
-import type { StoreOptions } from "../../src/store/options.ts";
-import type { StoreWrite } from "../../src/store/storage.ts";
-import { type ApplyOutcome, Store } from "../../src/store/store.ts";
-import * as wire from "../../src/store/wire/messages.ts";
-import type { Codec, Init } from "../../src/store/wire/protobuf.ts";
+import {
+  checkDeleteRange,
+  checkLeaseGrant,
+  checkPut,
+  checkTxn,
+  isReadOnly,
+} from "../../src/store/state/check.ts";
+import type { CommandKind, CommandOf, CommandRequests } from "../../src/store/state/command.ts";
+import type { CallOptions, KvClient, WatchSink, WatchStream } from "../../src/store/state/kv.ts";
+import { KvError, type KvErrorCode } from "../../src/store/state/kv.ts";
+import { leaseKeepAlive } from "../../src/store/state/lease/queries.ts";
+import type { StoreOptions } from "../../src/store/state/options.ts";
+import type { StoreWrite } from "../../src/store/state/storage.ts";
+import { type ApplyOutcome, Store } from "../../src/store/state/store.ts";
+import * as wire from "../../src/store/state/wire/messages.ts";
+import type { Codec, Init } from "../../src/store/state/wire/protobuf.ts";
 import { MemoryRecords } from "./memory-records.ts";
 
 export type KvMethod = Exclude<keyof KvClient, "openWatch">;

@@ -1,7 +1,7 @@
 /** Rows on a map: StoreRecords with the two operations of a storage layer that the store's tests need. */
 import { fromLatin1, toLatin1 } from "../../src/base/bytes.ts";
-import type { RowRun, StoreRecords, StoreWrite } from "../../src/store/storage.ts";
-import { revisionKey } from "../../src/store/tables.ts";
+import type { RowRun, StoreRecords, StoreWrite } from "../../src/store/state/storage.ts";
+import { revisionKey } from "../../src/store/state/tables.ts";
 
 export function runKey(run: RowRun, at: number): Uint8Array {
   return revisionKey(run.main(at), run.sub(at));

@@ -1,8 +1,8 @@
 /** One call of a v3 method as a transport makes it, without a transport: bytes in, messages and a status out. */
 
-import { GrpcError } from "../../src/api/transport/errors.ts";
-import type { GrpcMethod, GrpcStream, Metadata } from "../../src/api/transport/grpc-method.ts";
-import type { GrpcStatus } from "../../src/store/wire/status.ts";
+import { GrpcError } from "../../src/store/api/transport/errors.ts";
+import type { GrpcMethod, GrpcStream, Metadata } from "../../src/store/api/transport/grpc-method.ts";
+import type { GrpcStatus } from "../../src/store/state/wire/status.ts";
 import { callUnary } from "./unary.ts";
 
 export interface MethodOutcome {

@@ -1,7 +1,8 @@
 /** The certificate ports without cryptography or a network. Keys and certificates are lines of JSON. */
-import { IssueError, rejected, unavailable } from "../../src/apps/certificates/core/errors.ts";
-import type { CertificatePorts } from "../../src/apps/certificates/shell/ports.ts";
-import { recordKeys, storeKey } from "../../src/apps/services/core/records.ts";
+
+import { recordKeys, storeKey } from "../../src/apps/rollout/controller/core/records.ts";
+import { IssueError, rejected, unavailable } from "../../src/apps/traffic/certificates/core/errors.ts";
+import type { CertificatePorts } from "../../src/apps/traffic/certificates/shell/ports.ts";
 import type { Clock } from "../../src/base/ports.ts";
 import { sleep } from "../../src/base/sleep.ts";
 import { put } from "../../src/units/core/registry-writes.ts";

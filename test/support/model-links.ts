@@ -1,5 +1,5 @@
-/** The links between simulated hosts, as the real checks of src/apps/health see them. Host N has 10.0.0.N and 10.5.N.0/24. */
-import { overlayOf } from "../../src/apps/health/host/overlay.ts";
+/** The links between simulated hosts, as the real checks of src/apps/monitoring/health see them. Host N has 10.0.0.N and 10.5.N.0/24. */
+import { overlayOf } from "../../src/apps/monitoring/health/host/overlay.ts";
 import { sleep } from "../../src/base/sleep.ts";
 
 export const linkKinds = ["down", "blocked", "mtu", "loss"];

@@ -1,5 +1,5 @@
 /** Leaves a service's endpoints as a release that bypassed the hosts' firewalls wrote them. */
-import { recordKeys, storeKey } from "../../src/apps/services/core/records.ts";
+import { recordKeys, storeKey } from "../../src/apps/rollout/controller/core/records.ts";
 import { put } from "../../src/units/core/registry-writes.ts";
 import type { servicesWorld } from "./services-world.ts";
 

@@ -1,4 +1,4 @@
-import { recordKeys, storeKey } from "../../src/apps/services/core/records.ts";
+import { recordKeys, storeKey } from "../../src/apps/rollout/controller/core/records.ts";
 import { put } from "../../src/units/core/registry-writes.ts";
 
 /** Rewrites the records of a project as those of 0.6.0 for a file with `name:` and without networks. */

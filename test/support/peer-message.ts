@@ -1,7 +1,7 @@
 /** A Raft message as bytes, without a frame. */
-import { messageBytes, writeMessage } from "../../src/peer/codec.ts";
-import type { Message } from "../../src/raft/message.ts";
-import { ByteWriter } from "../../src/storage/codec/byte-writer.ts";
+import { messageBytes, writeMessage } from "../../src/store/peer/codec.ts";
+import type { Message } from "../../src/store/raft/message.ts";
+import { ByteWriter } from "../../src/store/storage/codec/byte-writer.ts";
 
 export function encodeMessage(message: Message): Buffer {
   const writer = new ByteWriter(messageBytes(message));

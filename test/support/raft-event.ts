@@ -1,4 +1,4 @@
-import type { RaftEvent } from "../../src/raft/event.ts";
+import type { RaftEvent } from "../../src/store/raft/event.ts";
 
 type WithoutNow<Event> = Event extends unknown ? Omit<Event, "now"> : never;
 

@@ -1,7 +1,7 @@
 import { Index, type MemberId, type Term } from "../../src/base/ids.ts";
-import { isValid } from "../../src/raft/configuration.ts";
-import type { Role } from "../../src/raft/event.ts";
-import type { Raft } from "../../src/raft/raft.ts";
+import { isValid } from "../../src/store/raft/configuration.ts";
+import type { Role } from "../../src/store/raft/event.ts";
+import type { Raft } from "../../src/store/raft/raft.ts";
 
 /** What costs a walk over the log, as sentences that do not hold; empty when the state is sound. */
 export function violations(raft: Raft): string[] {

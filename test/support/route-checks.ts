@@ -1,5 +1,5 @@
 /** What a simulated host reports if its replicas listen, and its proxy reaches them. */
-import type { Catalog } from "../../src/apps/services/core/catalog.ts";
+import type { Catalog } from "../../src/apps/rollout/controller/core/catalog.ts";
 
 export const openPorts: string = [...Array(100).keys(), 3000, 4000, 4180, 8000, 8080, 9000].join(", ");
 

@@ -1,10 +1,11 @@
 /** The results that a simulated host's proxy has for the routes that deploys watch. */
-import { probesOf } from "../../src/apps/ingress/core/probes.ts";
-import { RouteTable } from "../../src/apps/ingress/core/table.ts";
-import type { Catalog } from "../../src/apps/services/core/catalog.ts";
-import { recordKeys } from "../../src/apps/services/core/records.ts";
-import { routeId } from "../../src/apps/spec/route.ts";
-import { activeWatchIn } from "../../src/apps/spec/route-watch.ts";
+
+import type { Catalog } from "../../src/apps/rollout/controller/core/catalog.ts";
+import { recordKeys } from "../../src/apps/rollout/controller/core/records.ts";
+import { routeId } from "../../src/apps/spec/model/route.ts";
+import { activeWatchIn } from "../../src/apps/spec/model/route-watch.ts";
+import { probesOf } from "../../src/apps/traffic/ingress/core/probes.ts";
+import { RouteTable } from "../../src/apps/traffic/ingress/core/table.ts";
 import type { ProbeResult } from "../../src/units/core/report.ts";
 
 /** `statusOf` is the response of a replica, or undefined while it has not responded. */

@@ -1,5 +1,5 @@
 /** What a survey of the servers would find. Each one's ID is its name. */
-import type { ServerFacts } from "../../src/server/core/quorum.ts";
+import type { ServerFacts } from "../../src/store/server/core/quorum.ts";
 
 export interface ServerFaults {
   readonly down?: readonly string[];

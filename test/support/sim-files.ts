@@ -20,7 +20,7 @@ import type {
   LogFiles,
   LoopTimes,
   ReadableFile,
-} from "../../src/storage/wal/log-files.ts";
+} from "../../src/store/storage/wal/log-files.ts";
 import type { SeededRandom } from "./random.ts";
 import { SimInode } from "./sim-inode.ts";
 import { SimNames } from "./sim-names.ts";

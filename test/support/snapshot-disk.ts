@@ -1,6 +1,6 @@
 /** Snapshot files on a simulated disk. */
-import type { SnapshotDisk } from "../../src/storage/snapshot/disk.ts";
-import type { LogFiles } from "../../src/storage/wal/log-files.ts";
+import type { SnapshotDisk } from "../../src/store/storage/snapshot/disk.ts";
+import type { LogFiles } from "../../src/store/storage/wal/log-files.ts";
 
 /** A snapshot disk on any implementation of the log's port; of its room nothing is known unless given. */
 export function snapshotDiskOn(

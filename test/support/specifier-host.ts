@@ -1,5 +1,5 @@
 /** A machine for specifiers to speak of. */
-import type { SpecifierHost } from "../../src/supervisor/core/directives/specifiers.ts";
+import type { SpecifierHost } from "../../src/units/supervisor/core/directives/specifiers.ts";
 
 export const specifierHost: SpecifierHost = {
   hostname: "h1.example.org",

@@ -1,8 +1,8 @@
 /** A service with StoreAccess= in an `initializedCluster`, whose hosts run no units. */
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { settingsOptions } from "../../src/apps/spec/replica-unit.ts";
-import { newKeyPair } from "../../src/trust/host/ca.ts";
+import { settingsOptions } from "../../src/apps/spec/model/replica-unit.ts";
+import { newKeyPair } from "../../src/cluster/trust/host/ca.ts";
 import { rawRequest } from "./raw-request.ts";
 
 export function deployService({ directory, must }, name: string, access = "yes"): Promise<string> {

@@ -2,10 +2,10 @@
  * One number for the whole replicated state, equal on all members that applied the same entries, however far each has come
  * with reclaiming space. For tests and simulation; etcd's HashKV (etcd.md 4.7) is a call of its own.
  */
-import { encodeChange } from "../../src/store/mvcc/record.ts";
-import type { Store } from "../../src/store/store.ts";
-import type { Position } from "../../src/store/tables.ts";
-import { Member } from "../../src/store/wire/messages.ts";
+import { encodeChange } from "../../src/store/state/mvcc/record.ts";
+import type { Store } from "../../src/store/state/store.ts";
+import type { Position } from "../../src/store/state/tables.ts";
+import { Member } from "../../src/store/state/wire/messages.ts";
 
 /** FNV-1a, 32 bit, continued from `hash`. */
 function fnv(hash: number, bytes: Uint8Array): number {

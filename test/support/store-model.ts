@@ -3,7 +3,7 @@
  * compare the store with it. Also the random steps that both are given.
  */
 import fc from "fast-check";
-import * as wire from "../../src/store/wire/messages.ts";
+import * as wire from "../../src/store/state/wire/messages.ts";
 
 export interface ModelChange {
   readonly main: number;

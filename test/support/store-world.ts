@@ -4,11 +4,11 @@
  */
 import { Index } from "../../src/base/ids.ts";
 import type { Steps } from "../../src/base/steps.ts";
-import type { Command, CommandKind, CommandOf, CommandRequests } from "../../src/store/command.ts";
-import type { StoreOptions } from "../../src/store/options.ts";
-import type { StoreWrite } from "../../src/store/storage.ts";
-import { type ApplyOutcome, Store } from "../../src/store/store.ts";
-import { isWide } from "../../src/store/wide.ts";
+import type { Command, CommandKind, CommandOf, CommandRequests } from "../../src/store/state/command.ts";
+import type { StoreOptions } from "../../src/store/state/options.ts";
+import type { StoreWrite } from "../../src/store/state/storage.ts";
+import { type ApplyOutcome, Store } from "../../src/store/state/store.ts";
+import { isWide } from "../../src/store/state/wide.ts";
 import { MemoryRecords } from "./memory-records.ts";
 
 export class StoreWorld {

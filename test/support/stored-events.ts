@@ -1,7 +1,7 @@
 /** The events in a store, read without waiting. */
-import { parseEntries, timelinePrefix } from "../../src/apps/timeline/core/entries.ts";
+import { parseEntries, timelinePrefix } from "../../src/apps/rollout/timeline/core/entries.ts";
 import { utf8 } from "../../src/base/bytes.ts";
-import * as wire from "../../src/store/wire/messages.ts";
+import * as wire from "../../src/store/state/wire/messages.ts";
 
 export function storedEvents(store, service?: string) {
   const range = { key: utf8.encode(timelinePrefix), range_end: utf8.encode(`${timelinePrefix}~`) };

@@ -15,15 +15,15 @@
  * configuration), `compact m1 keep 2`, `transfer m1 m2`, `stall m1 500`, `late m1 300` (disk), `quiet`, `loud`, `show`.
  */
 import { Index, Instant, MemberId, Term } from "../../src/base/ids.ts";
-import { encodeConfiguration, votersOnly } from "../../src/raft/configuration.ts";
-import { nameOf } from "../../src/raft/effects.ts";
-import { Entries } from "../../src/raft/entries.ts";
-import type { Configuration, Entry, SnapshotMeta } from "../../src/raft/entry.ts";
-import type { RaftEffect, RaftEvent } from "../../src/raft/event.ts";
-import type { Message } from "../../src/raft/message.ts";
-import { createRaft, type Raft } from "../../src/raft/raft.ts";
-import { installSnapshot, isSnapshotNeeded } from "../../src/raft/snapshot.ts";
-import { step } from "../../src/raft/step.ts";
+import { encodeConfiguration, votersOnly } from "../../src/store/raft/configuration.ts";
+import { nameOf } from "../../src/store/raft/effects.ts";
+import { Entries } from "../../src/store/raft/entries.ts";
+import type { Configuration, Entry, SnapshotMeta } from "../../src/store/raft/entry.ts";
+import type { RaftEffect, RaftEvent } from "../../src/store/raft/event.ts";
+import type { Message } from "../../src/store/raft/message.ts";
+import { createRaft, type Raft } from "../../src/store/raft/raft.ts";
+import { installSnapshot, isSnapshotNeeded } from "../../src/store/raft/snapshot.ts";
+import { step } from "../../src/store/raft/step.ts";
 import { SimulatedDisk } from "../simulation/disk.ts";
 import { Agenda } from "./agenda.ts";
 import { describeEntry, describeMessage } from "./describe.ts";

@@ -1,6 +1,7 @@
 /** Unary gRPC methods in promise form. */
-import type { UnaryCall, UnaryMethod } from "../../src/api/transport/grpc-method.ts";
+
 import { promised, replyWith } from "../../src/base/reply.ts";
+import type { UnaryCall, UnaryMethod } from "../../src/store/api/transport/grpc-method.ts";
 
 export function unaryOf(handle: (call: UnaryCall) => Promise<Uint8Array> | Uint8Array): UnaryMethod {
   return { kind: "unary", handle: (call, reply) => replyWith(reply, (async () => handle(call))()) };

@@ -6,8 +6,8 @@
 
 import { Instant } from "../../src/base/ids.ts";
 import { silent } from "../../src/base/ports.ts";
-import { type KvClient, KvError, type WatchSink, type WatchStream } from "../../src/store/kv.ts";
-import { AlarmAction, AlarmRequest, AlarmType } from "../../src/store/wire/admin-messages.ts";
+import { type KvClient, KvError, type WatchSink, type WatchStream } from "../../src/store/state/kv.ts";
+import { AlarmAction, AlarmRequest, AlarmType } from "../../src/store/state/wire/admin-messages.ts";
 import type { UnitDriver } from "../../src/units/core/driver.ts";
 import type { Unit } from "../../src/units/core/registry.ts";
 import { readReport } from "../../src/units/core/report.ts";

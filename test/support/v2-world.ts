@@ -1,10 +1,10 @@
 /** A store driven through its v2 tree, and events as short texts: `set /a=2 @8/8 was /a=1 @7/7`. */
 import { utf8 } from "../../src/base/bytes.ts";
 import { finish } from "../../src/base/steps.ts";
-import { requestOf } from "../../src/store/v2/change-request.ts";
-import { V2Error } from "../../src/store/v2/errors.ts";
-import { nameOf } from "../../src/store/v2/paths.ts";
-import type { V2Change, V2Event, V2Node, V2WatchRequest } from "../../src/store/v2/v2-client.ts";
+import { requestOf } from "../../src/store/state/v2/change-request.ts";
+import { V2Error } from "../../src/store/state/v2/errors.ts";
+import { nameOf } from "../../src/store/state/v2/paths.ts";
+import type { V2Change, V2Event, V2Node, V2WatchRequest } from "../../src/store/state/v2/v2-client.ts";
 import type { StoreWorld } from "./store-world.ts";
 
 /** A change whose values are texts. */

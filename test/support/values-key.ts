@@ -1,5 +1,5 @@
 /** A key for the private values of versions that needs no store, and always gives the same text. */
-import type { ValuesKey } from "../../src/apps/services/shell/controller.ts";
+import type { ValuesKey } from "../../src/apps/rollout/controller/shell/controller.ts";
 
 export const fakeValuesKey: ValuesKey = {
   load: async () => {},

@@ -2,7 +2,7 @@
 import { copyFileSync, mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "tap";
-import { previousRelease } from "../../src/previous-release/hosts.ts";
+import { previousRelease } from "../../src/base/previous-release/hosts.ts";
 import { attempt } from "../lab/command.ts";
 import { builtExecutable, notBuilt } from "../support/built-agent.ts";
 

@@ -2,9 +2,9 @@
 import { X509Certificate } from "node:crypto";
 import { existsSync } from "node:fs";
 import tap, { type Test, test } from "tap";
-import { identityOf } from "../../src/trust/core/identity.ts";
-import { trustPrefix } from "../../src/trust/core/records.ts";
-import { issue, newKeyPair } from "../../src/trust/host/ca.ts";
+import { identityOf } from "../../src/cluster/trust/core/identity.ts";
+import { trustPrefix } from "../../src/cluster/trust/core/records.ts";
+import { issue, newKeyPair } from "../../src/cluster/trust/host/ca.ts";
 import {
   type ClusterFacts,
   type ClusterFixture,

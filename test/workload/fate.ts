@@ -2,8 +2,8 @@
  * Whether an operation that failed may have happened. The list names the codes of which the product's source shows that
  * they are given before anything was proposed, or by the state machine in place of the deed; every other code means "unknown":
  *
- * - refused by a check before the proposal: the malformed requests, too large, full (server/kv/writes.ts, server/kv/quota.ts,
- *   pending.ts when full, api/v3/gate.ts without a leader), the identity of the caller;
+ * - refused by a check before the proposal: the malformed requests, too large, full (store/server/kv/writes.ts, store/server/kv/quota.ts,
+ *   pending.ts when full, store/api/v3/gate.ts without a leader), the identity of the caller;
  * - refused by raft without an append: `kv.too-many-requests` from dropped.ts ("uncommitted-full");
  * - refused when applied, in log order: compaction, leases, the alarms (`kv.no-space`, `kv.corrupt`).
  *
@@ -11,7 +11,7 @@
  * gave up; the proposal goes on), `kv.stopped` (pending.ts closes with it what was proposed), `kv.leader-changed`, `kv.unknown`. So is
  * `kv.no-leader` from a remote client: a member between us and the store may say it late.
  */
-import { KvError, type KvErrorCode } from "../../src/store/kv.ts";
+import { KvError, type KvErrorCode } from "../../src/store/state/kv.ts";
 
 const refusals: ReadonlySet<KvErrorCode> = new Set<KvErrorCode>([
   "kv.empty-key",

@@ -6,7 +6,7 @@
 import { Cancellation } from "../../src/base/cancel.ts";
 import { Instant } from "../../src/base/ids.ts";
 import type { Clock, Timer } from "../../src/base/ports.ts";
-import type { KvClient } from "../../src/store/kv.ts";
+import type { KvClient } from "../../src/store/state/kv.ts";
 import type { Call, DeleteCall, End, PutCall, RangeCall, Reply, TxnCall } from "../checker/operation.ts";
 import type { SeededRandom } from "../support/random.ts";
 import { fateOf } from "./fate.ts";

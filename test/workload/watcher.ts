@@ -3,7 +3,7 @@
  * its client turns to then, from the revision after the last that it knows to be whole (etcd.md section 20, "Resumable").
  */
 import { utf8 } from "../../src/base/bytes.ts";
-import type { WatchResponse, WatchStream } from "../../src/store/kv.ts";
+import type { WatchResponse, WatchStream } from "../../src/store/state/kv.ts";
 import type { WatchEvent } from "../checker/watch-log.ts";
 import type { Session } from "./session.ts";
 import { pairOf } from "./wire-call.ts";

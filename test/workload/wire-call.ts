@@ -1,8 +1,8 @@
 /** A recorded call as KvClient takes it, and its answer as the history keeps it. */
 import { utf8 } from "../../src/base/bytes.ts";
 import { hex } from "../../src/base/ids.ts";
-import type { CallOptions, Init, KeyValue, KvClient } from "../../src/store/kv.ts";
-import type * as wire from "../../src/store/wire/messages.ts";
+import type { CallOptions, Init, KeyValue, KvClient } from "../../src/store/state/kv.ts";
+import type * as wire from "../../src/store/state/wire/messages.ts";
 import type { Call, Comparison, Pair, Reply, Step, StepReply } from "../checker/operation.ts";
 
 /** Makes the call. Rejects with KvError. */

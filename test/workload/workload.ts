@@ -21,7 +21,7 @@
  * (for shrinking).
  */
 import type { Clock } from "../../src/base/ports.ts";
-import type { KvClient } from "../../src/store/kv.ts";
+import type { KvClient } from "../../src/store/state/kv.ts";
 import { defaultFacts, type History, type RunFacts } from "../checker/history.ts";
 import type { Call, End } from "../checker/operation.ts";
 import { seededRandom } from "../support/random.ts";

@@ -1,8 +1,8 @@
 /** `agent ca` and `agent recovery-key`. */
 
 import { sleep } from "../../base/sleep.ts";
+import { type AuthorityView, hostDownMs } from "../../cluster/trust/core/messages.ts";
 import { systemClock as clock } from "../../host/clock.ts";
-import { type AuthorityView, hostDownMs } from "../../trust/core/messages.ts";
 import type { Handler } from "../command.ts";
 import { connect } from "../connect.ts";
 import { failure, usageError } from "../errors.ts";

@@ -1,9 +1,10 @@
 /** The flags of a deployer's grant, and its text in a list. */
-import type { Grant } from "../../api/core/access.ts";
-import { rejectionOf } from "../../apps/formats/problems.ts";
-import { bytes, cpuMillis, wholeNumber } from "../../apps/formats/values.ts";
-import { budgetText } from "../../apps/spec/grant.ts";
-import type { GrantRequest } from "../../trust/core/grant.ts";
+
+import { rejectionOf } from "../../apps/spec/formats/problems.ts";
+import { bytes, cpuMillis, wholeNumber } from "../../apps/spec/formats/values.ts";
+import { budgetText } from "../../apps/spec/model/grant.ts";
+import type { GrantRequest } from "../../cluster/trust/core/grant.ts";
+import type { Grant } from "../../host/routes/core/access.ts";
 import type { Arguments } from "../command.ts";
 import { usageError } from "../errors.ts";
 

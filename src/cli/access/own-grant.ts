@@ -1,5 +1,5 @@
 /** The limits of the credentials in use. */
-import type { Grant } from "../../api/core/access.ts";
+import type { Grant } from "../../host/routes/core/access.ts";
 import type { ApiClient } from "../client.ts";
 import { unlessFailed } from "../errors.ts";
 

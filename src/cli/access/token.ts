@@ -1,7 +1,7 @@
 /** `agent token`. */
 
-import { type RoleName, roleNameOf } from "../../trust/core/records.ts";
-import { parseToken } from "../../trust/core/token.ts";
+import { type RoleName, roleNameOf } from "../../cluster/trust/core/records.ts";
+import { parseToken } from "../../cluster/trust/core/token.ts";
 import type { ApiClient } from "../client.ts";
 import type { Handler } from "../command.ts";
 import { connect } from "../connect.ts";

@@ -1,10 +1,10 @@
 /** The `agent alert` commands. */
 import { isatty } from "node:tty";
-import { alertLimits } from "../../apps/alerts/core/state.ts";
-import type { AlertFormat } from "../../apps/alerts/core/views.ts";
-import { parseWebhookUrl } from "../../apps/alerts/core/webhooks.ts";
-import { externalEtcdProblem } from "../../apps/spec/external-etcd.ts";
-import { labelPattern } from "../../trust/core/project-patterns.ts";
+import { alertLimits } from "../../apps/monitoring/alerts/core/state.ts";
+import type { AlertFormat } from "../../apps/monitoring/alerts/core/views.ts";
+import { parseWebhookUrl } from "../../apps/monitoring/alerts/core/webhooks.ts";
+import { externalEtcdProblem } from "../../apps/spec/model/external-etcd.ts";
+import { labelPattern } from "../../cluster/trust/core/project-patterns.ts";
 import type { Handler } from "../command.ts";
 import { connect, hasExternalEtcd } from "../connect.ts";
 import { failure, usageError } from "../errors.ts";

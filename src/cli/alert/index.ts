@@ -1,5 +1,5 @@
 /** `agent alert`. */
-import { alertFormats } from "../../apps/alerts/core/views.ts";
+import { alertFormats } from "../../apps/monitoring/alerts/core/views.ts";
 import type { Group } from "../command.ts";
 import { connectionOptions, explicitValue, outputOption } from "../common-options.ts";
 

@@ -1,5 +1,5 @@
 /** Reads the flags that name a repository's credentials and the time of a backup. */
-import { type Credentials, locationOf } from "../../apps/backup/core/repository.ts";
+import { type Credentials, locationOf } from "../../apps/data/backup/core/repository.ts";
 import { durationOf } from "../../base/duration.ts";
 import type { Arguments } from "../command.ts";
 import { usageError } from "../errors.ts";

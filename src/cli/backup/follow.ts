@@ -1,6 +1,6 @@
 /** Follows a backup job. The leader does the work, so interrupting the command does not stop it. */
-import type { JobView } from "../../apps/backup/core/views.ts";
-import { operationLimits } from "../../apps/operations/core/records.ts";
+import type { JobView } from "../../apps/data/backup/core/views.ts";
+import { operationLimits } from "../../apps/rollout/operations/core/records.ts";
 import { escaping } from "../../base/printable.ts";
 import { type CommandContext, continuesText, explainingInterrupt, progressOf } from "../operation/follow.ts";
 import { forSteps } from "../output.ts";

@@ -1,11 +1,11 @@
 /** The `agent backup` commands apart from `restore`, and `agent volume backup`. */
 
-import { removableBackups, removalMax } from "../../apps/backup/core/removal.ts";
-import { backupOf, isoTime } from "../../apps/backup/core/snapshots.ts";
-import type { BackupStatus, BackupView, JobView } from "../../apps/backup/core/views.ts";
-import { calendarOf } from "../../apps/spec/cron.ts";
-import { externalEtcdProblem } from "../../apps/spec/external-etcd.ts";
-import { deployProject } from "../../apps/spec/grant.ts";
+import { removableBackups, removalMax } from "../../apps/data/backup/core/removal.ts";
+import { backupOf, isoTime } from "../../apps/data/backup/core/snapshots.ts";
+import type { BackupStatus, BackupView, JobView } from "../../apps/data/backup/core/views.ts";
+import { calendarOf } from "../../apps/spec/model/cron.ts";
+import { externalEtcdProblem } from "../../apps/spec/model/external-etcd.ts";
+import { deployProject } from "../../apps/spec/model/grant.ts";
 import { shortDurationText } from "../../base/duration.ts";
 import { escaping } from "../../base/printable.ts";
 import { ownGrant } from "../access/own-grant.ts";

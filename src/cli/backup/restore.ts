@@ -4,9 +4,9 @@ import {
   type Report,
   type RestorePart,
   type RestoreResult,
-} from "../../apps/backup/core/operations.ts";
-import type { ServiceRestoreResult } from "../../apps/backup/core/service-restore.ts";
-import type { JobView } from "../../apps/backup/core/views.ts";
+} from "../../apps/data/backup/core/operations.ts";
+import type { ServiceRestoreResult } from "../../apps/data/backup/core/service-restore.ts";
+import type { JobView } from "../../apps/data/backup/core/views.ts";
 import type { Handler } from "../command.ts";
 import { connect } from "../connect.ts";
 import { usageError } from "../errors.ts";

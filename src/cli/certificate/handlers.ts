@@ -1,6 +1,6 @@
 /** The `agent certificate` commands. */
 import { domainToASCII } from "node:url";
-import type { CertificateView } from "../../apps/certificates/core/views.ts";
+import type { CertificateView } from "../../apps/traffic/certificates/core/views.ts";
 import { escaping } from "../../base/printable.ts";
 import type { Arguments, Handler } from "../command.ts";
 import { connect } from "../connect.ts";

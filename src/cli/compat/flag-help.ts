@@ -1,5 +1,5 @@
 /** The flag tables of `etcd` and `flanneld`, and their help text. */
-import { type FlagName, flagTable } from "../../config/flags.ts";
+import { type FlagName, flagTable } from "../../agent/config/flags.ts";
 import type { FlagKind, GoFlag } from "../go-flags.ts";
 
 export interface DocumentedFlag extends GoFlag {

@@ -1,5 +1,5 @@
 /** The ssh logins of a command. Its API clients and its remote shell share one for each destination. */
-import { type LoginOptions, SshLogin } from "../../setup/ssh/login.ts";
+import { type LoginOptions, SshLogin } from "../setup/procedures/ssh/login.ts";
 import type { Terminal } from "../terminal.ts";
 
 /** A command wraps its terminal, so the environment identifies it. */

@@ -1,11 +1,11 @@
 /** What `agent debug wal` says of each thing that it finds: as a line for people, as fields for programs. Never a key or value. */
 import { hex } from "../../base/ids.ts";
 import { printable } from "../../base/printable.ts";
-import { contextOf, decodeConfiguration } from "../../raft/configuration.ts";
-import type { Configuration, Entry, SnapshotMeta } from "../../raft/entry.ts";
-import type { LogFinding } from "../../storage/wal/inspect.ts";
-import type { WalRecord } from "../../storage/wal/record-body.ts";
-import { decodeCommand } from "../../store/command.ts";
+import { contextOf, decodeConfiguration } from "../../store/raft/configuration.ts";
+import type { Configuration, Entry, SnapshotMeta } from "../../store/raft/entry.ts";
+import { decodeCommand } from "../../store/state/command.ts";
+import type { LogFinding } from "../../store/storage/wal/inspect.ts";
+import type { WalRecord } from "../../store/storage/wal/record-body.ts";
 
 type Fields = Record<string, unknown>;
 

@@ -3,9 +3,9 @@
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { errnoOf } from "../../base/errors.ts";
-import { memberDirectory } from "../../storage/data-dir/data-directory.ts";
-import { inspectLog, type LogFinding } from "../../storage/wal/inspect.ts";
-import { realFiles } from "../../storage/wal/real-files.ts";
+import { memberDirectory } from "../../store/storage/data-dir/data-directory.ts";
+import { inspectLog, type LogFinding } from "../../store/storage/wal/inspect.ts";
+import { realFiles } from "../../store/storage/wal/real-files.ts";
 import type { Handler } from "../command.ts";
 import { unusableFile, usageError } from "../errors.ts";
 import { wantsJson } from "../output.ts";

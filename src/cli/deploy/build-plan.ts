@@ -1,8 +1,8 @@
 /** Decides which builds a deploy runs, for which platforms and in which order. */
 import { join } from "node:path";
-import type { Build } from "../../apps/formats/draft.ts";
-import type { ServiceFiles } from "../../apps/formats/read.ts";
-import { familiarName } from "../../apps/spec/image.ts";
+import type { Build } from "../../apps/spec/formats/draft.ts";
+import type { ServiceFiles } from "../../apps/spec/formats/read.ts";
+import { familiarName } from "../../apps/spec/model/image.ts";
 import { failure } from "../errors.ts";
 import { imageReferences } from "../image/dockerfile.ts";
 import { allows, platformsFor } from "../image/platform.ts";

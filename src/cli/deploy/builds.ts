@@ -1,8 +1,8 @@
 /** Runs the builds of a deploy, and pushes their results. */
 import { statSync } from "node:fs";
-import type { Build } from "../../apps/formats/draft.ts";
-import type { ServiceFiles } from "../../apps/formats/read.ts";
-import { familiarName } from "../../apps/spec/image.ts";
+import type { Build } from "../../apps/spec/formats/draft.ts";
+import type { ServiceFiles } from "../../apps/spec/formats/read.ts";
+import { familiarName } from "../../apps/spec/model/image.ts";
 import { escaping } from "../../base/printable.ts";
 import type { ApiClient } from "../client.ts";
 import { failure } from "../errors.ts";

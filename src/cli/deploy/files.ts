@@ -1,4 +1,4 @@
-/** Reads the files of every command that takes Compose files. apps/formats/compose/inputs.ts has the rules for choosing them. */
+/** Reads the files of every command that takes Compose files. apps/spec/formats/compose/inputs.ts has the rules for choosing them. */
 import { readFileSync, statSync } from "node:fs";
 import { devNull } from "node:os";
 import { basename, dirname, resolve } from "node:path";
@@ -9,9 +9,9 @@ import {
   type InputOptions,
   NoComposeFile,
   overrideIn,
-} from "../../apps/formats/compose/inputs.ts";
-import { Problems, ServiceFileError } from "../../apps/formats/problems.ts";
-import { readServiceFiles, type ServiceFiles } from "../../apps/formats/read.ts";
+} from "../../apps/spec/formats/compose/inputs.ts";
+import { Problems, ServiceFileError } from "../../apps/spec/formats/problems.ts";
+import { readServiceFiles, type ServiceFiles } from "../../apps/spec/formats/read.ts";
 import type { Arguments } from "../command.ts";
 import { usageError } from "../errors.ts";
 import { checkProjectName } from "../service/names.ts";

@@ -2,14 +2,14 @@
 
 import { basename } from "node:path";
 import { isatty } from "node:tty";
-import { fileError, type Origin, ServiceFileError } from "../../apps/formats/problems.ts";
-import type { ServiceFiles } from "../../apps/formats/read.ts";
-import type { ClientFailure } from "../../apps/releases/core/views.ts";
-import type { DeployResponse } from "../../apps/services/core/views.ts";
-import { type Application, lifetimeMsMax, withDependencies } from "../../apps/spec/application.ts";
-import { localName } from "../../apps/spec/names.ts";
-import { noteId, noteIdsMax } from "../../apps/spec/notes.ts";
-import { parseFiniteSpan } from "../../supervisor/core/directives/time-span.ts";
+import type { DeployResponse } from "../../apps/rollout/controller/core/views/views.ts";
+import type { ClientFailure } from "../../apps/rollout/releases/core/views.ts";
+import { fileError, type Origin, ServiceFileError } from "../../apps/spec/formats/problems.ts";
+import type { ServiceFiles } from "../../apps/spec/formats/read.ts";
+import { type Application, lifetimeMsMax, withDependencies } from "../../apps/spec/model/application.ts";
+import { localName } from "../../apps/spec/model/names.ts";
+import { noteId, noteIdsMax } from "../../apps/spec/model/notes.ts";
+import { parseFiniteSpan } from "../../units/supervisor/core/directives/time-span.ts";
 import type { ApiClient } from "../client.ts";
 import type { Arguments, Handler } from "../command.ts";
 import { connect } from "../connect.ts";

@@ -1,7 +1,8 @@
 /** Builds and pushes the images of a deploy, and says which tags it should follow. */
-import type { ServiceFiles } from "../../apps/formats/read.ts";
-import type { DeployRequest } from "../../apps/services/core/views.ts";
-import { familiarName, type PullPolicy } from "../../apps/spec/image.ts";
+
+import type { DeployRequest } from "../../apps/rollout/controller/core/views/views.ts";
+import type { ServiceFiles } from "../../apps/spec/formats/read.ts";
+import { familiarName, type PullPolicy } from "../../apps/spec/model/image.ts";
 import { escaping } from "../../base/printable.ts";
 import { failure } from "../errors.ts";
 import type { CommandContext } from "../operation/follow.ts";

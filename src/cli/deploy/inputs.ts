@@ -1,8 +1,9 @@
-/** The client's part in the check of a project's input files (apps/services/core/inputs.ts). */
-import type { ServiceFiles } from "../../apps/formats/read.ts";
-import { assertNoInputLacks } from "../../apps/services/core/inputs.ts";
-import { ServiceError } from "../../records/core/service-error.ts";
-import { defaultProject } from "../../trust/core/project-patterns.ts";
+/** The client's part in the check of a project's input files (apps/deploy/services/core/inputs.ts). */
+
+import { assertNoInputLacks } from "../../apps/deploy/services/core/inputs.ts";
+import type { ServiceFiles } from "../../apps/spec/formats/read.ts";
+import { ServiceError } from "../../cluster/records/core/service-error.ts";
+import { defaultProject } from "../../cluster/trust/core/project-patterns.ts";
 import type { ApiClient } from "../client.ts";
 import type { Arguments } from "../command.ts";
 import { CliError } from "../errors.ts";

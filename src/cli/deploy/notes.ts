@@ -1,6 +1,6 @@
 /** Prints each note of a deploy when it first applies, and afterwards only with --verbose. */
-import type { DeployResponse } from "../../apps/services/core/views.ts";
-import { noteId, orphansNote, standingWarning } from "../../apps/spec/notes.ts";
+import type { DeployResponse } from "../../apps/rollout/controller/core/views/views.ts";
+import { noteId, orphansNote, standingWarning } from "../../apps/spec/model/notes.ts";
 import type { CommandContext } from "../operation/follow.ts";
 import { wantsJson } from "../output.ts";
 

@@ -1,7 +1,7 @@
 /** Lets a deploy pass while the leader still runs the previous release, which rejects the fields that it does not know. */
-import type { DeployRequest, DeployResponse } from "../../apps/services/core/views.ts";
-import type { StandbySetting } from "../../apps/spec/standby.ts";
-import { withoutFileKinds } from "../../apps/spec/stored-files.ts";
+import type { DeployRequest, DeployResponse } from "../../apps/rollout/controller/core/views/views.ts";
+import type { StandbySetting } from "../../apps/spec/model/standby.ts";
+import { withoutFileKinds } from "../../apps/spec/model/stored-files.ts";
 import { CliError } from "../errors.ts";
 
 type Send = (request: DeployRequest) => Promise<DeployResponse>;

@@ -2,8 +2,8 @@
  * The text of a dry run, which often ends up in the logs of CI. Values are hidden by their field, because the client cannot know which
  * variables the running version was made from.
  */
-import type { DeployResponse, ServiceChange } from "../../apps/services/core/views.ts";
-import { hiddenValue } from "../../apps/spec/proxy-labels.ts";
+import type { DeployResponse, ServiceChange } from "../../apps/rollout/controller/core/views/views.ts";
+import { hiddenValue } from "../../apps/spec/model/proxy-labels.ts";
 import { escaping } from "../../base/printable.ts";
 import { planText } from "../release/report.ts";
 import { changeText } from "../service/follow.ts";
@@ -30,7 +30,7 @@ function placementLines({ placement }: ServiceChange): string[] {
   return Array.from(places, ([place, { length }]) => `${length} replica${length === 1 ? "" : "s"} ${place}`);
 }
 
-/** `line` is from spec/diff.ts. */
+/** `line` is from spec/model/diff.ts. */
 function withoutValues(line: string): string {
   const [, sign, field, value = ""] = /^(. )(\[.*?\] [^=]*=|[\w.]+: )(.*)$/s.exec(line) ?? [];
   return field ? sign + field + maskedValue(field.replace(/=$|: $/, ""), value) : line;

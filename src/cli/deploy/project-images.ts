@@ -3,11 +3,12 @@
  * changes between the two only with a new build, because the other name may hold an older one. Without a build, an operator keeps the
  * deployer's name. A deployer cannot use the operator's.
  */
-import type { ServiceFiles } from "../../apps/formats/read.ts";
-import type { ServiceSummary } from "../../apps/services/core/views.ts";
-import { likelyProject, withDependencies } from "../../apps/spec/application.ts";
-import { deployProject, imageInProject } from "../../apps/spec/grant.ts";
-import { fullName } from "../../apps/spec/names.ts";
+
+import type { ServiceSummary } from "../../apps/rollout/controller/core/views/views.ts";
+import type { ServiceFiles } from "../../apps/spec/formats/read.ts";
+import { likelyProject, withDependencies } from "../../apps/spec/model/application.ts";
+import { deployProject, imageInProject } from "../../apps/spec/model/grant.ts";
+import { fullName } from "../../apps/spec/model/names.ts";
 import { ownGrant } from "../access/own-grant.ts";
 import type { ApiClient } from "../client.ts";
 import type { Arguments } from "../command.ts";

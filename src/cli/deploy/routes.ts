@@ -1,7 +1,7 @@
 /** Prints the URLs of the deployed services. A certificate that is late does not fail the deploy, because DNS may follow later. */
 import { setTimeout } from "node:timers/promises";
-import type { RouteList } from "../../apps/ingress/core/views.ts";
-import { isBlock } from "../../apps/spec/proxy-labels.ts";
+import { isBlock } from "../../apps/spec/model/proxy-labels.ts";
+import type { RouteList } from "../../apps/traffic/ingress/core/views.ts";
 import { escaping } from "../../base/printable.ts";
 import type { ApiClient } from "../client.ts";
 import { unlessFailed } from "../errors.ts";

@@ -1,12 +1,9 @@
 /** `agent doctor`. */
 import { resolve } from "node:path";
+import { flagsOf, readConfigFile } from "../../agent/config/config-file.ts";
+import { type RunFlags, read } from "../../agent/config/flags.ts";
 import { escaping } from "../../base/printable.ts";
-import { flagsOf, readConfigFile } from "../../config/config-file.ts";
-import { type RunFlags, read } from "../../config/flags.ts";
-import type { CheckResult } from "../../doctor/core/checks.ts";
-import { runChecks } from "../../doctor/doctor.ts";
-import type { AgentApi, Invocation } from "../../doctor/ports.ts";
-import { clientPort } from "../../trust/core/records.ts";
+import { clientPort } from "../../cluster/trust/core/records.ts";
 import { ApiClient } from "../client.ts";
 import type { Handler } from "../command.ts";
 import { truthOf } from "../compat/etcdctl/flags.ts";
@@ -18,6 +15,9 @@ import { show } from "../output.ts";
 import { parse } from "../parse.ts";
 import { run } from "../run/index.ts";
 import { runOptions } from "../run/options.ts";
+import type { CheckResult } from "./core/checks.ts";
+import { runChecks } from "./doctor.ts";
+import type { AgentApi, Invocation } from "./ports.ts";
 
 export const handleDoctor: Handler = async (given, terminal) => {
   const user = await credentialsOf(given, terminal);

@@ -1,11 +1,11 @@
 /** `agent events`: long-polls for the events after a cursor. */
 
-import type { ServiceEvent } from "../../apps/services/core/views.ts";
-import { localName } from "../../apps/spec/names.ts";
-import { entryKinds } from "../../apps/timeline/core/entries.ts";
+import type { ServiceEvent } from "../../apps/rollout/controller/core/views/views.ts";
+import { entryKinds } from "../../apps/rollout/timeline/core/entries.ts";
+import { localName } from "../../apps/spec/model/names.ts";
 import { localTimeText } from "../../base/duration.ts";
 import { escaping } from "../../base/printable.ts";
-import { defaultProject } from "../../trust/core/project-patterns.ts";
+import { defaultProject } from "../../cluster/trust/core/project-patterns.ts";
 import type { ApiClient } from "../client.ts";
 import type { Arguments, Handler } from "../command.ts";
 import { connect } from "../connect.ts";

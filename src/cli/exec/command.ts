@@ -11,9 +11,9 @@ import {
   type Size,
   Stream,
   sessionLimits,
-} from "../../apps/exec/core/protocol.ts";
-import type { Link } from "../../apps/exec/shell/link.ts";
-import { receive, Sender } from "../../apps/exec/shell/streams.ts";
+} from "../../apps/replicas/exec/core/protocol.ts";
+import type { Link } from "../../apps/replicas/exec/shell/link.ts";
+import { receive, Sender } from "../../apps/replicas/exec/shell/streams.ts";
 import { AgentError, errnoOf, isUsageError, messageOf } from "../../base/errors.ts";
 import type { ApiClient } from "../client.ts";
 import type { Arguments, Handler } from "../command.ts";

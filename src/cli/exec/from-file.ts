@@ -1,6 +1,6 @@
 /** Lets `agent service run` use a service of an inactive profile, by deploying it without replicas. */
-import { ServiceFileError } from "../../apps/formats/problems.ts";
-import { exactName, localName } from "../../apps/spec/names.ts";
+import { ServiceFileError } from "../../apps/spec/formats/problems.ts";
+import { exactName, localName } from "../../apps/spec/model/names.ts";
 import { isUsageError } from "../../base/errors.ts";
 import type { Arguments } from "../command.ts";
 import { guessProject, readFiles } from "../deploy/files.ts";

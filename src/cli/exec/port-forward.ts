@@ -1,8 +1,8 @@
 /** `agent port-forward`: runs until it is interrupted. Each connection is a session, so it follows the service through rollouts. */
 import { once } from "node:events";
 import { type AddressInfo, createServer, type Socket } from "node:net";
-import { Stream, sessionLimits } from "../../apps/exec/core/protocol.ts";
-import { receive, Sender } from "../../apps/exec/shell/streams.ts";
+import { Stream, sessionLimits } from "../../apps/replicas/exec/core/protocol.ts";
+import { receive, Sender } from "../../apps/replicas/exec/shell/streams.ts";
 import { errnoOf, messageOf } from "../../base/errors.ts";
 import { escaping } from "../../base/printable.ts";
 import type { ApiClient } from "../client.ts";

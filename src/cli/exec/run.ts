@@ -1,7 +1,7 @@
 /** `agent service run`. */
 import { setTimeout as sleep } from "node:timers/promises";
-import type { JobRun } from "../../apps/services/core/views.ts";
-import { exactName } from "../../apps/spec/names.ts";
+import type { JobRun } from "../../apps/rollout/controller/core/views/views.ts";
+import { exactName } from "../../apps/spec/model/names.ts";
 import { escaping } from "../../base/printable.ts";
 import type { ApiClient } from "../client.ts";
 import type { Handler } from "../command.ts";

@@ -1,6 +1,6 @@
 /** Opens sessions for the commands and for `agent ui`. */
-import { dial } from "../../apps/exec/shell/dial.ts";
-import type { Link } from "../../apps/exec/shell/link.ts";
+import { dial } from "../../apps/replicas/exec/shell/dial.ts";
+import type { Link } from "../../apps/replicas/exec/shell/link.ts";
 import type { ApiClient } from "../client.ts";
 import { ofService } from "../service/names.ts";
 

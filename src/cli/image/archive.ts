@@ -13,9 +13,9 @@ import {
   mediaTypes,
   parseDocument,
   partsOf,
-} from "../../apps/images/core/manifest.ts";
-import { chunkBytes, digestOf, readDocument } from "../../apps/images/shell/content-store.ts";
-import { isDigest, parseImage, pushedName } from "../../apps/spec/image.ts";
+} from "../../apps/replicas/images/core/manifest.ts";
+import { chunkBytes, digestOf, readDocument } from "../../apps/replicas/images/shell/content-store.ts";
+import { isDigest, parseImage, pushedName } from "../../apps/spec/model/image.ts";
 import { failure } from "../errors.ts";
 import { tarProgram } from "../volume/tar.ts";
 import { failureOf } from "./engine.ts";

@@ -1,6 +1,6 @@
 /** Translates a Compose build to the command line of an engine. */
-import type { Build } from "../../apps/formats/draft.ts";
-import { parseImage } from "../../apps/spec/image.ts";
+import type { Build } from "../../apps/spec/formats/draft.ts";
+import { parseImage } from "../../apps/spec/model/image.ts";
 import type { Builder } from "./engine.ts";
 
 export function hasContexts({ kind, version }: Builder): boolean {

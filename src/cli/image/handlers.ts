@@ -1,5 +1,5 @@
 /** The `agent image` commands. */
-import { shortDigest } from "../../apps/spec/image.ts";
+import { shortDigest } from "../../apps/spec/model/image.ts";
 import { escaping } from "../../base/printable.ts";
 import { sizeText } from "../../base/size-text.ts";
 import type { Handler } from "../command.ts";

@@ -1,7 +1,7 @@
 /** The `agent registry` commands. */
 import { createInterface } from "node:readline/promises";
 import { isatty } from "node:tty";
-import { loginScope } from "../../apps/spec/image.ts";
+import { loginScope } from "../../apps/spec/model/image.ts";
 import type { Handler } from "../command.ts";
 import { connect } from "../connect.ts";
 import { usageError } from "../errors.ts";

@@ -1,7 +1,7 @@
 /** Chooses the platforms of a build, and describes those of a pushed image. */
 
-import { architectureOf } from "../../apps/formats/container-options.ts";
-import { type Descriptor, mediaTypes, runsOn } from "../../apps/images/core/manifest.ts";
+import { type Descriptor, mediaTypes, runsOn } from "../../apps/replicas/images/core/manifest.ts";
+import { architectureOf } from "../../apps/spec/formats/container-options.ts";
 import { failure } from "../errors.ts";
 
 export interface PlatformNeeds {

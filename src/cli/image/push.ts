@@ -4,10 +4,10 @@ import { rmSync } from "node:fs";
 import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { architecturesOf, parseDocument } from "../../apps/images/core/manifest.ts";
-import { loopbackRegistry, openLoopback } from "../../apps/images/host/loopback.ts";
-import { ContentStore, digestOf } from "../../apps/images/shell/content-store.ts";
-import { type Destination, Distribution } from "../../apps/images/shell/distribution.ts";
+import { architecturesOf, parseDocument } from "../../apps/replicas/images/core/manifest.ts";
+import { loopbackRegistry, openLoopback } from "../../apps/replicas/images/host/loopback.ts";
+import { ContentStore, digestOf } from "../../apps/replicas/images/shell/content-store.ts";
+import { type Destination, Distribution } from "../../apps/replicas/images/shell/distribution.ts";
 import {
   familiarName,
   isDigest,
@@ -15,7 +15,7 @@ import {
   pushedName,
   pushedRepository,
   shortDigest,
-} from "../../apps/spec/image.ts";
+} from "../../apps/spec/model/image.ts";
 import { AgentError, errnoOf } from "../../base/errors.ts";
 import { sizeText } from "../../base/size-text.ts";
 import { systemClock } from "../../host/clock.ts";

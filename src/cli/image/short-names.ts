@@ -4,8 +4,8 @@ import { readFile, stat, writeFile } from "node:fs/promises";
 import { homedir } from "node:os";
 import { join } from "node:path";
 import { parse, stringify } from "smol-toml";
-import type { Build } from "../../apps/formats/draft.ts";
-import { localNamesOf, parseImage } from "../../apps/spec/image.ts";
+import type { Build } from "../../apps/spec/formats/draft.ts";
+import { localNamesOf, parseImage } from "../../apps/spec/model/image.ts";
 import { imageReferences } from "./dockerfile.ts";
 import { type Engine, query } from "./engine.ts";
 

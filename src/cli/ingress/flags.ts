@@ -1,5 +1,5 @@
 /** The flags of `agent ingress set`. */
-import type { IngressSettings } from "../../apps/spec/ingress.ts";
+import type { IngressSettings } from "../../apps/spec/model/ingress.ts";
 import type { Option } from "../command.ts";
 import { explicitSwitch, explicitValue } from "../common-options.ts";
 

@@ -1,8 +1,8 @@
 /** `agent route list` and the `agent ingress` commands. */
 import { readFileSync, statSync } from "node:fs";
-import type { AddressView, ProxyView } from "../../apps/ingress/core/views.ts";
-import { externalEtcdProblem } from "../../apps/spec/external-etcd.ts";
-import { defaultAcmeDirectory, type IngressSettings } from "../../apps/spec/ingress.ts";
+import { externalEtcdProblem } from "../../apps/spec/model/external-etcd.ts";
+import { defaultAcmeDirectory, type IngressSettings } from "../../apps/spec/model/ingress.ts";
+import type { AddressView, ProxyView } from "../../apps/traffic/ingress/core/views.ts";
 import { errnoOf } from "../../base/errors.ts";
 import { escaping } from "../../base/printable.ts";
 import type { Handler } from "../command.ts";

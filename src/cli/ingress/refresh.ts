@@ -1,7 +1,7 @@
 /** `agent image refresh`. */
 import { setTimeout as sleep } from "node:timers/promises";
-import { type RefreshedTool, tools } from "../../apps/images/core/tools.ts";
-import { type ProxyView, refreshProgress, runsPackage } from "../../apps/ingress/core/views.ts";
+import { type RefreshedTool, tools } from "../../apps/replicas/images/core/tools.ts";
+import { type ProxyView, refreshProgress, runsPackage } from "../../apps/traffic/ingress/core/views.ts";
 import { escaping } from "../../base/printable.ts";
 import type { Handler } from "../command.ts";
 import { connect } from "../connect.ts";

@@ -1,6 +1,6 @@
 /** Routes and their certificates in words, for `agent route list` and `agent deploy`. */
-import type { CertificateView } from "../../apps/certificates/core/views.ts";
-import type { RouteList } from "../../apps/ingress/core/views.ts";
+import type { CertificateView } from "../../apps/traffic/certificates/core/views.ts";
+import type { RouteList } from "../../apps/traffic/ingress/core/views.ts";
 import { escaping } from "../../base/printable.ts";
 import { timeText } from "../output.ts";
 

@@ -6,7 +6,7 @@ import {
   type LogQuery,
   logLimits,
   matcherOf,
-} from "../../apps/logs/core/records.ts";
+} from "../../apps/monitoring/logs/core/records.ts";
 import { printable } from "../../base/printable.ts";
 import type { Arguments, Handler } from "../command.ts";
 import { connect } from "../connect.ts";

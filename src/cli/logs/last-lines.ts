@@ -1,5 +1,5 @@
 /** The end of a unit's log, for error reports. */
-import { journalBehindWarning, journalWaitMs } from "../../apps/logs/core/records.ts";
+import { journalBehindWarning, journalWaitMs } from "../../apps/monitoring/logs/core/records.ts";
 import type { ApiClient } from "../client.ts";
 import { printableLogText, readLogs } from "./read.ts";
 

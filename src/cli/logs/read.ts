@@ -1,4 +1,4 @@
-import { LineSplitter, type LogQuery, type LogRecord } from "../../apps/logs/core/records.ts";
+import { LineSplitter, type LogQuery, type LogRecord } from "../../apps/monitoring/logs/core/records.ts";
 import { AgentError } from "../../base/errors.ts";
 import { printable, withoutColors } from "../../base/printable.ts";
 import type { ApiClient } from "../client.ts";

@@ -1,8 +1,7 @@
 /** `agent machine add`. */
 import { messageOf } from "../../base/errors.ts";
-import { type Added, type AddPorts, addHost } from "../../setup/add-host.ts";
-import { type RoleName, roleNameOf } from "../../trust/core/records.ts";
-import { parseToken } from "../../trust/core/token.ts";
+import { type RoleName, roleNameOf } from "../../cluster/trust/core/records.ts";
+import { parseToken } from "../../cluster/trust/core/token.ts";
 import { createToken } from "../access/token.ts";
 import type { ApiClient } from "../client.ts";
 import type { Handler } from "../command.ts";
@@ -10,6 +9,7 @@ import { connect } from "../connect.ts";
 import { credentialsInUse, recordLogin } from "../context/credentials-file.ts";
 import { show } from "../output.ts";
 import { givenExecutables } from "../setup/executables.ts";
+import { type Added, type AddPorts, addHost } from "../setup/procedures/add-host.ts";
 import { hostFlagsOf, installPorts, openShell } from "../setup/remote.ts";
 import type { Terminal } from "../terminal.ts";
 

@@ -1,11 +1,11 @@
 /** `agent machine drain` and `undrain`. Draining is dynamic metadata, so that it shows in the list of machines (fleet.md 1.6). */
 
 import { setTimeout as sleep } from "node:timers/promises";
-import type { VolumeMove } from "../../apps/volumes/core/views.ts";
+import type { VolumeMove } from "../../apps/data/volumes/core/views.ts";
 import { messageOf } from "../../base/errors.ts";
 import { escaping } from "../../base/printable.ts";
-import type { HostDrain } from "../../status/core/drain.ts";
-import { undrainEffect } from "../../status/core/drain.ts";
+import type { HostDrain } from "../../cluster/status/core/drain.ts";
+import { undrainEffect } from "../../cluster/status/core/drain.ts";
 import { drainingKey } from "../../units/core/report.ts";
 import type { ApiClient } from "../client.ts";
 import type { Handler } from "../command.ts";

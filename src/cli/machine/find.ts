@@ -1,7 +1,7 @@
 /** The machine that a word means: its id or the beginning of that, or its name or address as `agent status` shows them. */
 
 import { hostsNamed } from "../../base/host-name.ts";
-import type { MachineStatus } from "../../status/document.ts";
+import type { MachineStatus } from "../../cluster/status/document.ts";
 import type { ApiClient } from "../client.ts";
 import { failure } from "../errors.ts";
 import { FleetApi } from "../fleet-api.ts";

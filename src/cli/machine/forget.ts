@@ -1,6 +1,6 @@
 /** `agent machine forget`: a machine will not come back, so its units need not wait for it. */
 
-import type { VolumeView } from "../../apps/volumes/core/views.ts";
+import type { VolumeView } from "../../apps/data/volumes/core/views.ts";
 import type { Handler } from "../command.ts";
 import { connect } from "../connect.ts";
 import { forSteps } from "../output.ts";

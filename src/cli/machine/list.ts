@@ -1,6 +1,6 @@
 /** `agent machine list`. */
-import type { HostStatus } from "../../status/document.ts";
-import { roleNameOf } from "../../trust/core/records.ts";
+import type { HostStatus } from "../../cluster/status/document.ts";
+import { roleNameOf } from "../../cluster/trust/core/records.ts";
 import type { Handler } from "../command.ts";
 import { connect } from "../connect.ts";
 import { FleetApi } from "../fleet-api.ts";

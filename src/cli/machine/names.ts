@@ -1,5 +1,5 @@
 /** Host names for machine IDs. fleet's API has no names, so they come from the status document. */
-import type { AgentStatus } from "../../status/document.ts";
+import type { AgentStatus } from "../../cluster/status/document.ts";
 import type { ApiClient } from "../client.ts";
 import { unlessFailed } from "../errors.ts";
 

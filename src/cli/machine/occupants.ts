@@ -1,5 +1,5 @@
 /** What still runs on a drained host. The leader says so in the status; for one of the previous release, the command works it out. */
-import type { HostDrain } from "../../status/core/drain.ts";
+import type { HostDrain } from "../../cluster/status/core/drain.ts";
 import type { ApiClient } from "../client.ts";
 import { unlessFailed } from "../errors.ts";
 import { FleetApi, type FleetUnit, isGlobal } from "../fleet-api.ts";

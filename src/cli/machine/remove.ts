@@ -1,10 +1,10 @@
 /** `agent machine remove`. */
 
-import { projectOfVolume } from "../../apps/spec/grant.ts";
-import { handoverMs } from "../../apps/spec/standby.ts";
-import type { VolumeView } from "../../apps/volumes/core/views.ts";
+import type { VolumeView } from "../../apps/data/volumes/core/views.ts";
+import { projectOfVolume } from "../../apps/spec/model/grant.ts";
+import { handoverMs } from "../../apps/spec/model/standby.ts";
 import { escaping } from "../../base/printable.ts";
-import { checkedName } from "../../trust/core/records.ts";
+import { checkedName } from "../../cluster/trust/core/records.ts";
 import type { Arguments, Handler } from "../command.ts";
 import { connect } from "../connect.ts";
 import { clusterText } from "../context/contexts.ts";

@@ -1,12 +1,13 @@
 /** `agent machine remove --reset`. */
-import { checkHost, relayedError } from "../../setup/add-host.ts";
-import { quoted } from "../../setup/core/remote-scripts.ts";
-import { roleNameOf } from "../../trust/core/records.ts";
+
+import { roleNameOf } from "../../cluster/trust/core/records.ts";
 import { clusterText } from "../context/contexts.ts";
 import { credentialsInUse, recordLogin, routeOf } from "../context/credentials-file.ts";
 import { loginOf } from "../context/ssh-route.ts";
 import { failure } from "../errors.ts";
 import type { CommandContext } from "../operation/follow.ts";
+import { checkHost, relayedError } from "../setup/procedures/add-host.ts";
+import { quoted } from "../setup/procedures/core/remote-scripts.ts";
 import { installPorts, openShell } from "../setup/remote.ts";
 
 /** Runs `agent reset` there, which hands over the host's units and removes it from the cluster. Throws AgentError. */

@@ -1,7 +1,7 @@
 /** `agent machine role`. */
 import { sleep } from "../../base/sleep.ts";
+import { checkedName, type HostRole } from "../../cluster/trust/core/records.ts";
 import { systemClock as clock } from "../../host/clock.ts";
-import { checkedName, type HostRole } from "../../trust/core/records.ts";
 import { describeAuthority } from "../access/ca.ts";
 import type { Handler } from "../command.ts";
 import { connect } from "../connect.ts";

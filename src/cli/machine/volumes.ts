@@ -1,7 +1,7 @@
 /** The volumes of a machine that is drained or taken out of the cluster. */
 import { globSync } from "node:fs";
-import { volumesDirectory } from "../../apps/spec/volumes.ts";
-import type { DrainResult, VolumeMove, VolumeView } from "../../apps/volumes/core/views.ts";
+import type { DrainResult, VolumeMove, VolumeView } from "../../apps/data/volumes/core/views.ts";
+import { volumesDirectory } from "../../apps/spec/model/volumes.ts";
 import { escaping } from "../../base/printable.ts";
 import type { ApiClient } from "../client.ts";
 import { unlessFailed } from "../errors.ts";

@@ -1,5 +1,5 @@
 /** Questions about the members, which a majority of the servers has to answer. */
-import { KvError } from "../../store/kv.ts";
+import { KvError } from "../../store/state/kv.ts";
 import { failure } from "../errors.ts";
 import { withRemote } from "../remote.ts";
 import { withEtcdctlVariables } from "../store-connection.ts";

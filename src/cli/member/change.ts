@@ -1,11 +1,11 @@
 /** `agent member add`, `remove`, `update` and `promote`. A member is named by its id in hex, or by its name where that is clear. */
 
-import { externalEtcdCause } from "../../apps/spec/external-etcd.ts";
+import { externalEtcdCause } from "../../apps/spec/model/external-etcd.ts";
 import { hex } from "../../base/ids.ts";
 import { escaping } from "../../base/printable.ts";
-import type { RemoteKv } from "../../client/remote-kv.ts";
-import { isPeerUrl } from "../../server/membership/peer-urls.ts";
-import type { CallOptions, Member } from "../../store/kv.ts";
+import type { RemoteKv } from "../../store/client/remote-kv.ts";
+import { isPeerUrl } from "../../store/server/membership/peer-urls.ts";
+import type { CallOptions, Member } from "../../store/state/kv.ts";
 import { accessOf } from "../cluster-kind.ts";
 import type { Arguments, Handler } from "../command.ts";
 import { connect, credentialsOf, hasExternalEtcd } from "../connect.ts";

@@ -1,7 +1,7 @@
 /** `agent net explain`: where a packet from this host would go, and what is missing on its way. */
 
-import type { ServiceExplanation } from "../../apps/balancer/core/explain.ts";
-import { virtualRange } from "../../apps/spec/endpoints.ts";
+import { virtualRange } from "../../apps/spec/model/endpoints.ts";
+import type { ServiceExplanation } from "../../apps/traffic/balancer/core/explain.ts";
 import { printable } from "../../base/printable.ts";
 import { addressBytes, isWithin } from "../../network/core/address.ts";
 import type { Explanation } from "../../network/core/explain.ts";

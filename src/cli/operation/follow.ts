@@ -4,7 +4,7 @@ import {
   type OperationView,
   operationLimits,
   operationTitle,
-} from "../../apps/operations/core/records.ts";
+} from "../../apps/rollout/operations/core/records.ts";
 import { escaping } from "../../base/printable.ts";
 import { binarySizeText } from "../../base/size-text.ts";
 import type { ApiClient } from "../client.ts";

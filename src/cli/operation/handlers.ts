@@ -1,5 +1,5 @@
 /** `agent operation list`, `status`, `follow` and `cancel`. */
-import type { OperationSummary } from "../../apps/operations/core/records.ts";
+import type { OperationSummary } from "../../apps/rollout/operations/core/records.ts";
 import { escaping } from "../../base/printable.ts";
 import type { Arguments, Handler } from "../command.ts";
 import { connect } from "../connect.ts";

@@ -1,6 +1,6 @@
 /** `agent project stop`, `start` and `rollback`. */
 
-import type { DeployResponse } from "../../apps/services/core/views.ts";
+import type { DeployResponse } from "../../apps/rollout/controller/core/views/views.ts";
 import { escaping } from "../../base/printable.ts";
 import type { Arguments, Handler } from "../command.ts";
 import { keepsSecrets } from "../common-options.ts";

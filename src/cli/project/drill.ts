@@ -1,5 +1,5 @@
 /** `agent project drill`. */
-import { parseFiniteSpan } from "../../supervisor/core/directives/time-span.ts";
+import { parseFiniteSpan } from "../../units/supervisor/core/directives/time-span.ts";
 import type { Handler } from "../command.ts";
 import { connect } from "../connect.ts";
 import { usageError } from "../errors.ts";

@@ -1,5 +1,6 @@
 /** `agent project list`, `status` and `remove`. */
 
+import type { VolumeView } from "../../apps/data/volumes/core/views.ts";
 import {
   type DeployView,
   drillText,
@@ -8,12 +9,11 @@ import {
   type ProjectStatus,
   type ProjectSummary,
   promiseFacts,
-} from "../../apps/projects/core/status.ts";
-import type { RemovalResult } from "../../apps/services/core/project-operations.ts";
-import { assertDeletesData } from "../../apps/spec/grant.ts";
-import type { VolumeView } from "../../apps/volumes/core/views.ts";
+} from "../../apps/deploy/projects/core/status.ts";
+import type { RemovalResult } from "../../apps/deploy/services/core/project-operations.ts";
+import { assertDeletesData } from "../../apps/spec/model/grant.ts";
 import { escaping } from "../../base/printable.ts";
-import { defaultProject } from "../../trust/core/project-patterns.ts";
+import { defaultProject } from "../../cluster/trust/core/project-patterns.ts";
 import { ownGrant } from "../access/own-grant.ts";
 import type { ApiClient } from "../client.ts";
 import type { Handler } from "../command.ts";

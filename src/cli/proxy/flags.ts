@@ -1,5 +1,5 @@
 /** What both proxies do with their flags. */
-import type { ProxyFlags } from "../../config/proxy.ts";
+import type { ProxyFlags } from "../../agent/config/proxy.ts";
 import type { Arguments } from "../command.ts";
 import { discovered } from "../compat/etcdctl/discovery.ts";
 

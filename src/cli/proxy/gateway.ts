@@ -1,8 +1,8 @@
 /** `gateway start`. */
 
+import { connectionsMax } from "../../agent/config/limits.ts";
+import { endpointsOf, hostPort } from "../../agent/config/proxy.ts";
 import { runUntilSignal } from "../../agent/run-proxy.ts";
-import { connectionsMax } from "../../config/limits.ts";
-import { endpointsOf, hostPort } from "../../config/proxy.ts";
 import { systemClock } from "../../host/clock.ts";
 import { TcpGateway } from "../../host/gateway/tcp-gateway.ts";
 import { ownOpenFilesMax } from "../../host/open-files.ts";

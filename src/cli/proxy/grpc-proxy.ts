@@ -1,8 +1,8 @@
 /** `grpc-proxy start`. */
 
+import { parseProxy } from "../../agent/config/proxy.ts";
 import { openProxy } from "../../agent/open-proxy.ts";
 import { runUntilSignal } from "../../agent/run-proxy.ts";
-import { parseProxy } from "../../config/proxy.ts";
 import { systemClock } from "../../host/clock.ts";
 import { assertListenable } from "../../host/port-probe.ts";
 import type { Handler } from "../command.ts";

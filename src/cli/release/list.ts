@@ -5,7 +5,7 @@ import {
   type ReleaseView,
   releaseTitle,
   shortCommit,
-} from "../../apps/releases/core/views.ts";
+} from "../../apps/rollout/releases/core/views.ts";
 import { escaping } from "../../base/printable.ts";
 import type { Handler } from "../command.ts";
 import { connect } from "../connect.ts";

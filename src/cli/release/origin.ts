@@ -1,11 +1,11 @@
 /** What the client knows about a release: its git commit and message, and a failure before the cluster has accepted it. */
 import { execFile } from "node:child_process";
 import { promisify } from "node:util";
-import type { ClientFailure } from "../../apps/releases/core/views.ts";
-import { likelyProject, type ProjectNames, type ReleaseOrigin } from "../../apps/spec/application.ts";
-import { deployProject } from "../../apps/spec/grant.ts";
+import type { ClientFailure } from "../../apps/rollout/releases/core/views.ts";
+import { likelyProject, type ProjectNames, type ReleaseOrigin } from "../../apps/spec/model/application.ts";
+import { deployProject } from "../../apps/spec/model/grant.ts";
 import { AgentError } from "../../base/errors.ts";
-import { isProjectName } from "../../trust/core/project-patterns.ts";
+import { isProjectName } from "../../cluster/trust/core/project-patterns.ts";
 import { ownGrant } from "../access/own-grant.ts";
 import type { ApiClient } from "../client.ts";
 import type { Arguments } from "../command.ts";

@@ -1,9 +1,13 @@
 /** The first and the last lines of a deploy or a rollback: what the release changes, and which one is live. */
 import { setTimeout as sleep } from "node:timers/promises";
-import type { ProjectStatus } from "../../apps/projects/core/status.ts";
-import type { PlanItem } from "../../apps/releases/core/plan.ts";
-import { type ReleaseTarget, type ReleaseView, releaseTitle } from "../../apps/releases/core/views.ts";
-import { localName } from "../../apps/spec/names.ts";
+import type { ProjectStatus } from "../../apps/deploy/projects/core/status.ts";
+import type { PlanItem } from "../../apps/rollout/releases/core/plan.ts";
+import {
+  type ReleaseTarget,
+  type ReleaseView,
+  releaseTitle,
+} from "../../apps/rollout/releases/core/views.ts";
+import { localName } from "../../apps/spec/model/names.ts";
 import { escaping } from "../../base/printable.ts";
 import { CliError } from "../errors.ts";
 import { type CommandContext, progressOf, watchOperation } from "../operation/follow.ts";

@@ -1,18 +1,18 @@
 /** `agent run`: flags -> configuration -> the agent, until it ends. */
 
 import { isSea } from "node:sea";
+import { type AgentConfig, parseConfig, withPeerUrls } from "../../agent/config/config.ts";
+import { flagsOf, lineError, readConfigFile, type Setting } from "../../agent/config/config-file.ts";
+import type { RunFlags } from "../../agent/config/flags.ts";
+import { read } from "../../agent/config/flags.ts";
+import { securedFlags } from "../../agent/config/secured-flags.ts";
 import { type Remark, runAgent } from "../../agent/run-agent.ts";
 import { ConfigError } from "../../base/config-error.ts";
 import { originalEnvironment } from "../../base/runtime-variables.ts";
-import { type AgentConfig, parseConfig, withPeerUrls } from "../../config/config.ts";
-import { flagsOf, lineError, readConfigFile, type Setting } from "../../config/config-file.ts";
-import type { RunFlags } from "../../config/flags.ts";
-import { read } from "../../config/flags.ts";
-import { securedFlags } from "../../config/secured-flags.ts";
+import { HostFiles } from "../../cluster/trust/host/host-files.ts";
 import { systemClock } from "../../host/clock.ts";
 import { startThreadPool } from "../../host/thread-pool.ts";
-import { storedPeerUrls } from "../../server/membership/later-start.ts";
-import { HostFiles } from "../../trust/host/host-files.ts";
+import { storedPeerUrls } from "../../store/server/membership/later-start.ts";
 import type { Arguments, Handler } from "../command.ts";
 import { truthOf } from "../compat/etcdctl/flags.ts";
 import { runOptions } from "./options.ts";
@@ -33,7 +33,7 @@ export const handleRun: Handler = async (line) => {
 
 async function settleChangedRole(files: HostFiles): Promise<void> {
   if (!files.isChangingRole()) return;
-  await (await import("../../trust/shell/own-role.ts")).settleRole(files, systemClock);
+  await (await import("../../cluster/trust/shell/own-role.ts")).settleRole(files, systemClock);
 }
 
 /** The process keeps its ID, so this needs no service manager. */

@@ -1,6 +1,6 @@
 /** The flag table as yargs options: the common flags first, then the rest by group. */
 import type { Options } from "yargs";
-import { type Flag, flagGroups } from "../../config/flags.ts";
+import { type Flag, flagGroups } from "../../agent/config/flags.ts";
 
 function optionOf([value, help, details = {}]: Flag, group: string): Options {
   const defaultDescription = details.derivedDefault ?? value.default;

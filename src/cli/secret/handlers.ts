@@ -1,6 +1,6 @@
 /** The `agent secret` commands. */
 import { isatty } from "node:tty";
-import { checkedSecretName, checkSecretSize, secretLimits } from "../../apps/secrets/core/model.ts";
+import { checkedSecretName, checkSecretSize, secretLimits } from "../../apps/replicas/secrets/core/model.ts";
 import type { Arguments, Handler } from "../command.ts";
 import { connect } from "../connect.ts";
 import { failure } from "../errors.ts";

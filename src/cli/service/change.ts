@@ -1,7 +1,7 @@
 /** `agent service scale`, `restart`, `rollback`, `remove` and `rebalance`. */
 
-import { operationLimits } from "../../apps/operations/core/records.ts";
-import { exactName } from "../../apps/spec/names.ts";
+import { operationLimits } from "../../apps/rollout/operations/core/records.ts";
+import { exactName } from "../../apps/spec/model/names.ts";
 import { escaping } from "../../base/printable.ts";
 import type { ApiClient } from "../client.ts";
 import type { Handler } from "../command.ts";

@@ -1,10 +1,14 @@
 /** Follows rollouts to their end. The controller does the work, so interrupting this command changes nothing. */
 
-import { dataLines } from "../../apps/services/core/data-text.ts";
-import { aftermath, healthText, verdictOf } from "../../apps/services/core/verdict.ts";
-import type { DeployResponse, ServiceChange, ServiceStatus } from "../../apps/services/core/views.ts";
-import { localName } from "../../apps/spec/names.ts";
-import { defaultDrainForMs, defaultRollout } from "../../apps/spec/spec.ts";
+import { dataLines } from "../../apps/deploy/services/core/data-text.ts";
+import { aftermath, healthText, verdictOf } from "../../apps/rollout/controller/core/views/verdict.ts";
+import type {
+  DeployResponse,
+  ServiceChange,
+  ServiceStatus,
+} from "../../apps/rollout/controller/core/views/views.ts";
+import { localName } from "../../apps/spec/model/names.ts";
+import { defaultDrainForMs, defaultRollout } from "../../apps/spec/model/spec.ts";
 import { shortDurationText } from "../../base/duration.ts";
 import { escaping } from "../../base/printable.ts";
 import type { ApiClient } from "../client.ts";

@@ -1,8 +1,8 @@
 /** `agent service status`, `history` and `explain`. */
 
-import { primaryText } from "../../apps/services/core/views.ts";
-import { serviceDomain } from "../../apps/spec/endpoints.ts";
-import { shortDigest } from "../../apps/spec/image.ts";
+import { primaryText } from "../../apps/rollout/controller/core/views/views.ts";
+import { serviceDomain } from "../../apps/spec/model/endpoints.ts";
+import { shortDigest } from "../../apps/spec/model/image.ts";
 import { escaping } from "../../base/printable.ts";
 import type { ApiClient } from "../client.ts";
 import type { Arguments, Handler } from "../command.ts";

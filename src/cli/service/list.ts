@@ -1,6 +1,6 @@
 /** `agent service list`. Apart from inspect.ts, which loads the schema of a service. */
 
-import type { ServiceSummary } from "../../apps/services/core/views.ts";
+import type { ServiceSummary } from "../../apps/rollout/controller/core/views/views.ts";
 import type { ApiClient } from "../client.ts";
 import type { Arguments, Handler } from "../command.ts";
 import { connect } from "../connect.ts";

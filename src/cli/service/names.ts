@@ -1,5 +1,5 @@
 /** Service names on the command line. */
-import { isProjectName } from "../../trust/core/project-patterns.ts";
+import { isProjectName } from "../../cluster/trust/core/project-patterns.ts";
 import type { Arguments } from "../command.ts";
 import { usageError } from "../errors.ts";
 

@@ -1,7 +1,7 @@
 /** The statuses of several services, from one request that waits for any of them to change. */
 import { setTimeout as sleep } from "node:timers/promises";
-import type { ServiceStatus } from "../../apps/services/core/views.ts";
-import { serviceLimits } from "../../apps/spec/spec.ts";
+import type { ServiceStatus } from "../../apps/rollout/controller/core/views/views.ts";
+import { serviceLimits } from "../../apps/spec/model/spec.ts";
 import type { ApiClient } from "../client.ts";
 import { hasStatus, throughOutage } from "../response-errors.ts";
 

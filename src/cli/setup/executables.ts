@@ -3,16 +3,16 @@ import { existsSync, realpathSync, statSync } from "node:fs";
 import { copyFile, mkdir, rename, rm } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { isSea } from "node:sea";
-import { errnoOf } from "../../base/errors.ts";
-import { agentVersion } from "../../base/version.ts";
-import { readOrEmpty } from "../../host/read-file.ts";
-import { syncPath } from "../../host/sync-directory.ts";
 import {
   type ExecutableFile,
   inspectFile,
   inspectFiles,
   ownExecutable,
-} from "../../upgrade/host/executable-file.ts";
+} from "../../agent/upgrade/host/executable-file.ts";
+import { errnoOf } from "../../base/errors.ts";
+import { agentVersion } from "../../base/version.ts";
+import { readOrEmpty } from "../../host/read-file.ts";
+import { syncPath } from "../../host/sync-directory.ts";
 import type { Arguments } from "../command.ts";
 import { configDirectory } from "../context/contexts.ts";
 import { failure } from "../errors.ts";

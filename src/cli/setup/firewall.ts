@@ -1,18 +1,18 @@
 /** `agent net firewall`. */
 
+import { fetchNetworkConfig } from "../../cluster/trust/host/fetch-network-config.ts";
+import { HostFiles } from "../../cluster/trust/host/host-files.ts";
+import type { Handler } from "../command.ts";
+import { show } from "../output.ts";
 import {
   commandLine,
   describeTraffic,
   ingressAdvice,
   rulesFor,
   withIngress,
-} from "../../setup/core/firewall-rules.ts";
-import { failure } from "../../setup/errors.ts";
-import { applyRules, detectFirewalls, hostTraffic } from "../../setup/firewall.ts";
-import { fetchNetworkConfig } from "../../trust/host/fetch-network-config.ts";
-import { HostFiles } from "../../trust/host/host-files.ts";
-import type { Handler } from "../command.ts";
-import { show } from "../output.ts";
+} from "./procedures/core/firewall-rules.ts";
+import { failure } from "./procedures/errors.ts";
+import { applyRules, detectFirewalls, hostTraffic } from "./procedures/firewall.ts";
 
 export const handleFirewall: Handler = async (given, terminal) => {
   if (process.geteuid?.() !== 0)

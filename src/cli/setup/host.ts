@@ -1,16 +1,16 @@
 /** The flags, API calls and output that `agent init`, `agent join` and `agent reset` share. */
 import { open } from "node:fs/promises";
+import { defaultAdminSocket } from "../../agent/config/admin-socket.ts";
 import { AgentError, errnoOf, messageOf } from "../../base/errors.ts";
 import { decodeTextFile } from "../../base/text-file.ts";
-import { defaultAdminSocket } from "../../config/admin-socket.ts";
-import type { SetupPorts } from "../../setup/ports.ts";
-import type { SetupOptions } from "../../setup/steps.ts";
 import { ApiClient } from "../client.ts";
 import type { Arguments } from "../command.ts";
 import { durationMs } from "../duration.ts";
 import { unusableFile } from "../errors.ts";
 import { requestLeave } from "../leave/handler.ts";
 import type { Terminal } from "../terminal.ts";
+import type { SetupPorts } from "./procedures/ports.ts";
+import type { SetupOptions } from "./procedures/steps.ts";
 
 export function setupOptions(given: Arguments): SetupOptions {
   return {

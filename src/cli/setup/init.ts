@@ -1,9 +1,7 @@
 /** `agent init`. */
 
-import { defaults } from "../../apps/backup/core/records.ts";
-import type { BackupSource } from "../../setup/fetch-backup.ts";
-import { initCluster } from "../../setup/init.ts";
-import type { RestoredAccess } from "../../trust/shell/found-cluster.ts";
+import { defaults } from "../../apps/data/backup/core/records.ts";
+import type { RestoredAccess } from "../../cluster/trust/shell/found-cluster.ts";
 import { createToken } from "../access/token.ts";
 import { atOf, credentialsOf } from "../backup/flags.ts";
 import type { Arguments, Handler } from "../command.ts";
@@ -11,6 +9,8 @@ import { usageError } from "../errors.ts";
 import { show, timeText } from "../output.ts";
 import type { Terminal } from "../terminal.ts";
 import { localClient, readSecret, setupOptions, setupPorts } from "./host.ts";
+import type { BackupSource } from "./procedures/fetch-backup.ts";
+import { initCluster } from "./procedures/init.ts";
 
 export const handleInit: Handler = async (given, terminal) => {
   const keyFile = given.maybe("recovery-key-file");

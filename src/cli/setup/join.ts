@@ -1,13 +1,13 @@
 /** `agent join`. */
 import { existsSync } from "node:fs";
-import { type Joined, joinCluster } from "../../setup/join.ts";
-import { roleNameOf } from "../../trust/core/records.ts";
-import { parseToken } from "../../trust/core/token.ts";
+import { roleNameOf } from "../../cluster/trust/core/records.ts";
+import { parseToken } from "../../cluster/trust/core/token.ts";
 import type { Arguments, Handler } from "../command.ts";
 import { usageError } from "../errors.ts";
 import { show } from "../output.ts";
 import type { Terminal } from "../terminal.ts";
 import { readSecret, setupOptions, setupPorts } from "./host.ts";
+import { type Joined, joinCluster } from "./procedures/join.ts";
 
 export const handleJoin: Handler = async (given, terminal) => {
   const token = parseToken(await tokenText(given, terminal));

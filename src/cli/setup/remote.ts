@@ -1,13 +1,14 @@
 /** What the commands that set up another host share. */
+
+import { checkedName } from "../../cluster/trust/core/records.ts";
 import { systemClock } from "../../host/clock.ts";
-import type { InstallPorts } from "../../setup/add-host.ts";
-import { RemoteShell } from "../../setup/remote-shell.ts";
-import { checkedName } from "../../trust/core/records.ts";
 import type { Arguments } from "../command.ts";
 import { sshLogin } from "../context/ssh-logins.ts";
 import { durationMs } from "../duration.ts";
 import type { Terminal } from "../terminal.ts";
 import { findExecutable } from "./executables.ts";
+import type { InstallPorts } from "./procedures/add-host.ts";
+import { RemoteShell } from "./procedures/remote-shell.ts";
 
 /** Throws AgentError. */
 export function openShell(destination: string, given: Arguments, terminal: Terminal): Promise<RemoteShell> {

@@ -1,11 +1,11 @@
 /** `agent reset`. */
 import { existsSync } from "node:fs";
-import { defaultAdminSocket } from "../../config/admin-socket.ts";
-import { resetHost } from "../../setup/reset.ts";
+import { defaultAdminSocket } from "../../agent/config/admin-socket.ts";
 import type { Handler } from "../command.ts";
 import { ownVolumes } from "../machine/volumes.ts";
 import { forSteps, show } from "../output.ts";
 import { localClient, setupPorts } from "./host.ts";
+import { resetHost } from "./procedures/reset.ts";
 
 export const handleReset: Handler = async (given, terminal) => {
   const steps = forSteps(given, terminal);

@@ -1,9 +1,9 @@
 /** `snapshot restore`: nothing of a running agent is touched; the flags of membership are checked as by `agent run`. */
 
+import { parseInitialMembers, parseNameAndDirectory } from "../../agent/config/config.ts";
 import { hex } from "../../base/ids.ts";
 import { silent } from "../../base/ports.ts";
-import { parseInitialMembers, parseNameAndDirectory } from "../../config/config.ts";
-import { type RestoredMember, restoreSnapshot } from "../../server/restore/restore.ts";
+import { type RestoredMember, restoreSnapshot } from "../../store/server/restore/restore.ts";
 import type { Handler } from "../command.ts";
 import { usageError } from "../errors.ts";
 import { show } from "../output.ts";

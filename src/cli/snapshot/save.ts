@@ -6,7 +6,7 @@ import { resolve } from "node:path";
 import { errnoOf } from "../../base/errors.ts";
 import { sizeText } from "../../base/size-text.ts";
 import { replaceFile } from "../../host/replace-file.ts";
-import type { SnapshotResponse } from "../../store/wire/admin-messages.ts";
+import type { SnapshotResponse } from "../../store/state/wire/admin-messages.ts";
 import type { Handler } from "../command.ts";
 import { failure, unusableFile } from "../errors.ts";
 import { show } from "../output.ts";

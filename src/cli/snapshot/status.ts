@@ -1,7 +1,7 @@
 /** `agent snapshot status`: the numbers and the forms of `etcdctl snapshot status`. */
 
 import { sizeText } from "../../base/size-text.ts";
-import { SnapshotFile, type SnapshotSummary } from "../../server/restore/snapshot-file.ts";
+import { SnapshotFile, type SnapshotSummary } from "../../store/server/restore/snapshot-file.ts";
 import type { Handler } from "../command.ts";
 import { table } from "../table.ts";
 

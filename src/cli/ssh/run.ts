@@ -101,7 +101,7 @@ async function run([program, ...words]: readonly [string, ...string[]]): Promise
   }
 }
 
-/** By /etc/machine-id, or, where a container has none, by what an agent of this host keeps in its place (server/identity.ts). */
+/** By /etc/machine-id, or, where a container has none, by what an agent of this host keeps in its place (store/server/identity.ts). */
 async function isThisHost(machine: string, { environment }: Terminal): Promise<boolean> {
   const places = ["/etc/machine-id"];
   for (const directory of await runDirectories(environment)) {

@@ -1,6 +1,6 @@
-import type { ClusterProblem, Overview } from "../../apps/alerts/core/views.ts";
+import type { ClusterProblem, Overview } from "../../apps/monitoring/alerts/core/views.ts";
 import { printable } from "../../base/printable.ts";
-import type { AgentStatus } from "../../status/document.ts";
+import type { AgentStatus } from "../../cluster/status/document.ts";
 import type { ApiClient } from "../client.ts";
 import type { Handler } from "../command.ts";
 import { connect } from "../connect.ts";

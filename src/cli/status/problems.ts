@@ -1,7 +1,12 @@
 /** The first lines of the status: outages, planned work and problems. */
-import { adviceOf, type ClusterProblem, isListed, type Overview } from "../../apps/alerts/core/views.ts";
+import {
+  adviceOf,
+  type ClusterProblem,
+  isListed,
+  type Overview,
+} from "../../apps/monitoring/alerts/core/views.ts";
 import { localTimeText } from "../../base/duration.ts";
-import type { AgentStatus } from "../../status/document.ts";
+import type { AgentStatus } from "../../cluster/status/document.ts";
 
 const outagesMax = 5;
 

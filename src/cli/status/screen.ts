@@ -1,10 +1,10 @@
 /** The status as tables for people. */
 
-import type { ClusterProblem } from "../../apps/alerts/core/views.ts";
+import type { ClusterProblem } from "../../apps/monitoring/alerts/core/views.ts";
 import { printable } from "../../base/printable.ts";
-import { lossObstacle, type ServerFacts } from "../../server/core/quorum.ts";
-import type { AgentStatus, HostStatus, SubnetStatus } from "../../status/document.ts";
-import { roleNameOf } from "../../trust/core/records.ts";
+import type { AgentStatus, HostStatus, SubnetStatus } from "../../cluster/status/document.ts";
+import { roleNameOf } from "../../cluster/trust/core/records.ts";
+import { lossObstacle, type ServerFacts } from "../../store/server/core/quorum.ts";
 import { hostStateText, metadataText } from "../machine/list.ts";
 import { table } from "../table.ts";
 import { historyCells, historyHeader } from "../unit/history.ts";

@@ -1,14 +1,15 @@
 /** The status for a terminal: problems, projects and hosts, once each. */
-import type { ClusterProblem } from "../../apps/alerts/core/views.ts";
-import type { RouteView } from "../../apps/ingress/core/views.ts";
-import { portAddresses } from "../../apps/projects/core/addresses.ts";
-import type { ProjectSummary } from "../../apps/projects/core/status.ts";
-import { projectOf } from "../../apps/spec/names.ts";
-import { percentFull } from "../../apps/usage/core/samples.ts";
-import type { HostUsage } from "../../apps/usage/core/views.ts";
+
+import { portAddresses } from "../../apps/deploy/projects/core/addresses.ts";
+import type { ProjectSummary } from "../../apps/deploy/projects/core/status.ts";
+import type { ClusterProblem } from "../../apps/monitoring/alerts/core/views.ts";
+import { percentFull } from "../../apps/monitoring/usage/core/samples.ts";
+import type { HostUsage } from "../../apps/monitoring/usage/core/views.ts";
+import { projectOf } from "../../apps/spec/model/names.ts";
+import type { RouteView } from "../../apps/traffic/ingress/core/views.ts";
 import { ageText } from "../../base/duration.ts";
 import { printable } from "../../base/printable.ts";
-import type { AgentStatus } from "../../status/document.ts";
+import type { AgentStatus } from "../../cluster/status/document.ts";
 import type { ApiClient } from "../client.ts";
 import { unlessFailed } from "../errors.ts";
 import { liveText } from "../release/list.ts";

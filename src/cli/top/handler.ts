@@ -1,7 +1,7 @@
 /** Prints the usage once, or redraws it on a terminal. */
 import { setTimeout as delay } from "node:timers/promises";
-import { projectOf, resolveName } from "../../apps/spec/names.ts";
-import type { Usage } from "../../apps/usage/core/views.ts";
+import type { Usage } from "../../apps/monitoring/usage/core/views.ts";
+import { projectOf, resolveName } from "../../apps/spec/model/names.ts";
 import { printable } from "../../base/printable.ts";
 import type { Arguments, Handler } from "../command.ts";
 import { connect } from "../connect.ts";

@@ -1,6 +1,6 @@
 /** The usage as tables. */
-import { percentFull } from "../../apps/usage/core/samples.ts";
-import type { Figures, HostUsage, Limits, Usage } from "../../apps/usage/core/views.ts";
+import { percentFull } from "../../apps/monitoring/usage/core/samples.ts";
+import type { Figures, HostUsage, Limits, Usage } from "../../apps/monitoring/usage/core/views.ts";
 import { binarySizeText } from "../../base/size-text.ts";
 import { columns } from "../table.ts";
 

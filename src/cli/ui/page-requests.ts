@@ -4,8 +4,8 @@
  * differently.
  */
 import { routeGroups } from "../../agent/routes.ts";
-import type { HttpRequest } from "../../api/core/request.ts";
-import type { Route, RouteGroup } from "../../api/route.ts";
+import type { HttpRequest } from "../../host/routes/core/request.ts";
+import type { Route, RouteGroup } from "../../host/routes/route.ts";
 import { storeRequests } from "./store-requests.ts";
 
 interface Rule {

@@ -7,9 +7,9 @@
 import type { IncomingMessage, ServerResponse } from "node:http";
 import type { Duplex } from "node:stream";
 import { pipeline } from "node:stream/promises";
-import { securityHeaders, sendDashboardFile, sendText } from "../../api/dashboard.ts";
-import { tokenProtocolPrefix } from "../../apps/exec/core/protocol.ts";
+import { tokenProtocolPrefix } from "../../apps/replicas/exec/core/protocol.ts";
 import { messageOf } from "../../base/errors.ts";
+import { securityHeaders, sendDashboardFile, sendText } from "../../store/api/dashboard.ts";
 import type { ApiClient } from "../client.ts";
 import type { Logins } from "./logins.ts";
 import { pageRequest } from "./page-requests.ts";

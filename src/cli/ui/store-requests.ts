@@ -1,7 +1,7 @@
 /** The calls of the JSON gateway that the dashboard makes. It shows and edits single keys, but not the cluster's secrets. */
 
 import { isObject } from "../../base/json.ts";
-import { contains, type Interval, intervalOf } from "../../store/interval.ts";
+import { contains, type Interval, intervalOf } from "../../store/state/interval.ts";
 
 type Check = (value: unknown) => boolean;
 type Fields = Readonly<Record<string, unknown>>;

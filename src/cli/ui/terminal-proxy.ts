@@ -1,8 +1,8 @@
 /** Forwards the dashboard's terminal. The page may only run commands in running replicas. */
 import type { IncomingMessage } from "node:http";
 import type { Duplex } from "node:stream";
-import { acceptLink, startOf } from "../../apps/exec/shell/accept.ts";
-import { relay } from "../../apps/exec/shell/link.ts";
+import { acceptLink, startOf } from "../../apps/replicas/exec/shell/accept.ts";
+import { relay } from "../../apps/replicas/exec/shell/link.ts";
 import { messageOf } from "../../base/errors.ts";
 import type { ApiClient } from "../client.ts";
 import { lostText, openSession } from "../exec/session.ts";

@@ -2,14 +2,14 @@
 
 import { distance, nearest } from "../../base/nearest.ts";
 import { undecodable } from "../../base/text-file.ts";
-import { serviceKeys } from "../../supervisor/core/directives/service-keys.ts";
-import { socketKeys } from "../../supervisor/core/directives/socket-keys.ts";
-import { timerKeys } from "../../supervisor/core/directives/timer-keys.ts";
-import { startLimitKeys, unitKeys } from "../../supervisor/core/directives/unit-keys.ts";
 import { fleetOptions, requirementsOf, splitValue } from "../../units/core/requirements.ts";
 import { parseUnitFile, serializeUnitFile, type UnitOption } from "../../units/core/unit-file.ts";
 import { unitNameProblem } from "../../units/core/unit-name.ts";
 import { isCommentLine, type LocatedOption, readUnitText, splitLines } from "../../units/core/unit-text.ts";
+import { serviceKeys } from "../../units/supervisor/core/directives/service-keys.ts";
+import { socketKeys } from "../../units/supervisor/core/directives/socket-keys.ts";
+import { timerKeys } from "../../units/supervisor/core/directives/timer-keys.ts";
+import { startLimitKeys, unitKeys } from "../../units/supervisor/core/directives/unit-keys.ts";
 
 export interface Typo {
   readonly line: number;

@@ -3,10 +3,10 @@
 import { isSea } from "node:sea";
 import { text as readText } from "node:stream/consumers";
 import { setTimeout as sleep } from "node:timers/promises";
+import type { Upgrade } from "../../agent/upgrade/core/records.ts";
+import { contentOf, type ExecutableFile, inspectFiles } from "../../agent/upgrade/host/executable-file.ts";
 import { capacityText } from "../../base/size-text.ts";
 import { agentVersion } from "../../base/version.ts";
-import type { Upgrade } from "../../upgrade/core/records.ts";
-import { contentOf, type ExecutableFile, inspectFiles } from "../../upgrade/host/executable-file.ts";
 import type { ApiClient } from "../client.ts";
 import type { Arguments, Handler } from "../command.ts";
 import { connect } from "../connect.ts";

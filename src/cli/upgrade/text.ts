@@ -1,6 +1,7 @@
 /** An upgrade in words. */
+
+import type { Upgrade } from "../../agent/upgrade/core/records.ts";
 import { printable } from "../../base/printable.ts";
-import type { Upgrade } from "../../upgrade/core/records.ts";
 import { timeText } from "../output.ts";
 import { columns } from "../table.ts";
 

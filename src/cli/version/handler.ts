@@ -17,9 +17,9 @@ export const handleVersion: Handler = async (given, terminal) => {
   // Scripts take the second word.
   const line = `agent ${agentVersion} (commit ${agentCommit ?? "unknown"})\n`;
   if (!given.flag("formats")) return show(given, terminal, build, () => line);
-  const { assertUpgradable } = await import("../../upgrade/host/installation.ts");
+  const { assertUpgradable } = await import("../../agent/upgrade/host/installation.ts");
   await assertUpgradable();
-  const { formatNames } = await import("../../previous-release/names.ts");
+  const { formatNames } = await import("../../base/previous-release/names.ts");
   const formats = [`cluster:${highestFormat}`, ...formatNames];
   return show(given, terminal, { ...build, formats }, () => `${line}${formats.join("\n")}\n`);
 };

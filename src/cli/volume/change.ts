@@ -1,5 +1,5 @@
 /** `agent volume move`, `promote`, `restore` and `remove`. */
-import type { VolumeView } from "../../apps/volumes/core/views.ts";
+import type { VolumeView } from "../../apps/data/volumes/core/views.ts";
 import { escaping } from "../../base/printable.ts";
 import { binarySizeText } from "../../base/size-text.ts";
 import { exactOf } from "../backup/flags.ts";

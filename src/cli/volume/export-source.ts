@@ -1,8 +1,8 @@
 /** Chooses what `agent volume export` reads: the present files, a kept copy, a snapshot or a backup. */
 import type { IncomingMessage } from "node:http";
-import { chooseBackups, isoTime } from "../../apps/backup/core/snapshots.ts";
-import type { BackupView } from "../../apps/backup/core/views.ts";
-import { noPointText } from "../../apps/volumes/standby/core/history.ts";
+import { chooseBackups, isoTime } from "../../apps/data/backup/core/snapshots.ts";
+import type { BackupView } from "../../apps/data/backup/core/views.ts";
+import { noPointText } from "../../apps/data/volumes/standby/core/history.ts";
 import { atOf, exactOf } from "../backup/flags.ts";
 import { listBackups } from "../backup/handlers.ts";
 import type { Arguments } from "../command.ts";

@@ -5,7 +5,7 @@ import { access, stat } from "node:fs/promises";
 import { pipeline } from "node:stream";
 import { isatty } from "node:tty";
 import { createGunzip } from "node:zlib";
-import type { TaskStart } from "../../apps/volumes/core/views.ts";
+import type { TaskStart } from "../../apps/data/volumes/core/views.ts";
 import { errnoOf, messageOf } from "../../base/errors.ts";
 import type { Handler } from "../command.ts";
 import { connect } from "../connect.ts";

@@ -1,6 +1,7 @@
 /** `agent volume list` and `status`. */
-import { lossText } from "../../apps/spec/volumes.ts";
-import type { StandbyView, TaskView, VolumeView } from "../../apps/volumes/core/views.ts";
+
+import type { StandbyView, TaskView, VolumeView } from "../../apps/data/volumes/core/views.ts";
+import { lossText } from "../../apps/spec/model/volumes.ts";
 import { escaping } from "../../base/printable.ts";
 import { binarySizeText } from "../../base/size-text.ts";
 import type { Handler } from "../command.ts";

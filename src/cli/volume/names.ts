@@ -1,6 +1,7 @@
 /** Volumes and their kept copies on the command line. */
-import { waysOut } from "../../apps/spec/volumes.ts";
-import type { VolumeView } from "../../apps/volumes/core/views.ts";
+
+import type { VolumeView } from "../../apps/data/volumes/core/views.ts";
+import { waysOut } from "../../apps/spec/model/volumes.ts";
 import type { Arguments } from "../command.ts";
 import { usageError } from "../errors.ts";
 import { quoted } from "../ssh/options.ts";

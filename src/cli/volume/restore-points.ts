@@ -1,5 +1,5 @@
 /** `agent volume restore-points`. */
-import { isoTime } from "../../apps/backup/core/snapshots.ts";
+import { isoTime } from "../../apps/data/backup/core/snapshots.ts";
 import { binarySizeText } from "../../base/size-text.ts";
 import { listBackups } from "../backup/handlers.ts";
 import type { Handler } from "../command.ts";

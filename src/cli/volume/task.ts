@@ -1,12 +1,13 @@
 /** Follows a task on volumes to its end. The leader does the work, so interrupting this command does not stop it. */
-import { healthText, isBackUp } from "../../apps/services/core/verdict.ts";
+
 import {
   keptCopyLines,
   type TaskProgress,
   type TaskStart,
   undoneProblem,
   type VolumeView,
-} from "../../apps/volumes/core/views.ts";
+} from "../../apps/data/volumes/core/views.ts";
+import { healthText, isBackUp } from "../../apps/rollout/controller/core/views/verdict.ts";
 import { shortDurationText } from "../../base/duration.ts";
 import { escaping } from "../../base/printable.ts";
 import type { ApiClient } from "../client.ts";

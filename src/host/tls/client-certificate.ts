@@ -10,7 +10,7 @@ export function setClientCertificate(socket: Duplex, certificate: X509Certificat
   Object.defineProperty(socket, verified, { value: certificate });
 }
 
-/** The stand-in socket of an HTTP/2 stream names its connection in `carriedBy` (api/transport/http-bridge.ts). */
+/** The stand-in socket of an HTTP/2 stream names its connection in `carriedBy` (store/api/transport/http-bridge.ts). */
 export function clientCertificate(
   stream: Connection & { carriedBy?: Connection },
 ): X509Certificate | undefined {

@@ -1,4 +1,4 @@
-/** What a port that speaks TLS shows of itself, and whom it lets in. Types only; config/tls.ts makes them from flags. */
+/** What a port that speaks TLS shows of itself, and whom it lets in. Types only; agent/config/tls.ts makes them from flags. */
 import type { ClientTls, ClientTlsFlags } from "./client-tls.ts";
 
 /** A file, and the flag (without dashes) that named it: every message about it has both. */

@@ -180,7 +180,7 @@ export function assertPortUsable(options: PortTls): void {
 
 /**
  * Who offers HTTP/1.1 beside HTTP/2 is a browser or curl, and wants pages; gRPC offers only HTTP/2. Who offers neither is
- * refused, who offers nothing is known by what it says (api/listener.ts).
+ * refused, who offers nothing is known by what it says (store/api/listener.ts).
  */
 function protocolOf(offered: readonly string[]): string | undefined {
   return ["http/1.1", "h2"].find((protocol) => offered.includes(protocol));

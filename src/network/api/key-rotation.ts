@@ -1,5 +1,5 @@
 import { prefixEnd, utf8 } from "../../base/bytes.ts";
-import type { KvClient } from "../../store/kv.ts";
+import type { KvClient } from "../../store/state/kv.ts";
 import { isEncrypted } from "../core/config.ts";
 import { formatIpv4, formatPrefix } from "../core/ipv4.ts";
 import { parseLeaseRecord } from "../core/lease-set.ts";

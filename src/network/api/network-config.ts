@@ -2,9 +2,10 @@
  * The network configuration over HTTP: GET gives the stored text, PUT checks it with the network core's own parser and
  * stores it as it came, since flannel reads the same key (flannel.md 1, 2).
  */
-import { AgentApiError } from "../../api/argosy-errors.ts";
+
 import { utf8 } from "../../base/bytes.ts";
-import type { KvClient } from "../../store/kv.ts";
+import { AgentApiError } from "../../host/routes/argosy-errors.ts";
+import type { KvClient } from "../../store/state/kv.ts";
 import { parseNetworkConfig } from "../core/config.ts";
 
 /** Key of the configuration below `prefix` (flannel.md 2). */

@@ -1,7 +1,7 @@
 /** What clients send to /argosy/v1/network, checked. Throws AgentApiError `agent-api.invalid-request`. */
 
-import { AgentApiError } from "../../api/argosy-errors.ts";
 import { isObject } from "../../base/json.ts";
+import { AgentApiError } from "../../host/routes/argosy-errors.ts";
 import { type AddressText, addressBytes, addressText } from "../core/address.ts";
 import { fieldOf, parseJson } from "../core/json.ts";
 

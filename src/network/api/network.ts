@@ -1,6 +1,7 @@
 /** What the network routes (routes.ts) report. */
-import { AgentApiError } from "../../api/argosy-errors.ts";
+
 import type { Problem } from "../../base/problem.ts";
+import { AgentApiError } from "../../host/routes/argosy-errors.ts";
 import type { PeerState } from "../core/check/verdict.ts";
 import type { Explanation } from "../core/explain.ts";
 import type { PacketPath } from "../core/udp-tunnel/offloads.ts";

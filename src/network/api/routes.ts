@@ -1,10 +1,19 @@
 /** The routes of the overlay. Their handlers parse requests by flannel's rules. */
 import type { FastifyReply, FastifyRequest } from "fastify";
-import { admins, operators, viewers } from "../../api/core/access.ts";
-import { pageOf } from "../../api/openapi/pages.ts";
-import { flag, integer, list, object, optional, pageQuery, text, where } from "../../api/openapi/schema.ts";
-import { type RouteGroup, routesWith } from "../../api/route.ts";
-import type { KvClient } from "../../store/kv.ts";
+import { admins, operators, viewers } from "../../host/routes/core/access.ts";
+import { type RouteGroup, routesWith } from "../../host/routes/route.ts";
+import { pageOf } from "../../host/routes/schema/pages.ts";
+import {
+  flag,
+  integer,
+  list,
+  object,
+  optional,
+  pageQuery,
+  text,
+  where,
+} from "../../host/routes/schema/schema.ts";
+import type { KvClient } from "../../store/state/kv.ts";
 import { type HostKey, hostKeys } from "./key-rotation.ts";
 import { type LeaseReport, type NetworkSource, noSubnet } from "./network.ts";
 import { readNetworkConfig, writeNetworkConfig } from "./network-config.ts";

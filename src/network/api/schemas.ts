@@ -12,7 +12,7 @@ import {
   text,
   view,
   where,
-} from "../../api/openapi/schema.ts";
+} from "../../host/routes/schema/schema.ts";
 import type { Explanation } from "../core/explain.ts";
 import type { Step } from "../core/way.ts";
 import type { HostKey } from "./key-rotation.ts";

@@ -1,6 +1,6 @@
 /** Where the overlay's keys are (flannel.md 2): `<prefix>/config` and one key per host under `<prefix>/subnets/`. */
 import { utf8 } from "../../base/bytes.ts";
-import type { KeyValue } from "../../store/kv.ts";
+import type { KeyValue } from "../../store/state/kv.ts";
 import type { LeaseRecord } from "../core/lease-set.ts";
 
 const subnets = "subnets/";

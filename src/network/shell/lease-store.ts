@@ -4,8 +4,8 @@
  */
 import { prefixEnd, utf8 } from "../../base/bytes.ts";
 import { LeaseId } from "../../base/ids.ts";
-import { storeFailure } from "../../client/store-problem.ts";
-import { type KeyValue, type KvClient, KvError } from "../../store/kv.ts";
+import { storeFailure } from "../../store/client/store-problem.ts";
+import { type KeyValue, type KvClient, KvError } from "../../store/state/kv.ts";
 import { formatIpv4 } from "../core/ipv4.ts";
 import { keylessValue, type SubnetLease } from "../core/lease.ts";
 import { parseLeaseRecord } from "../core/lease-set.ts";

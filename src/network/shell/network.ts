@@ -11,7 +11,7 @@ import { AgentError } from "../../base/errors.ts";
 import { Instant } from "../../base/ids.ts";
 import type { Clock, Logger, Random, Timer } from "../../base/ports.ts";
 import { Scope } from "../../base/scope.ts";
-import type { KvClient } from "../../store/kv.ts";
+import type { KvClient } from "../../store/state/kv.ts";
 import type { LeaseReport } from "../api/network.ts";
 import { type AddressText, families, type PerFamily } from "../core/address.ts";
 import type { BackendHost, BackendNeed } from "../core/backends/backend.ts";

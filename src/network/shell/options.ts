@@ -1,4 +1,4 @@
-/** The settings of the overlay network. config/network.ts derives them from flags. */
+/** The settings of the overlay network. agent/config/network.ts derives them from flags. */
 
 import type { AddressText, PerFamily } from "../core/address.ts";
 import type { FirewallOptions } from "../core/firewall/rules.ts";

@@ -1,9 +1,9 @@
 /** A network as the store has it: who leases what, and the text of the configuration. Kept up to date by a watch. */
 import { utf8 } from "../../base/bytes.ts";
 import type { Clock, Logger } from "../../base/ports.ts";
-import { type Follower, followPrefix, isDelete } from "../../client/follow-prefix.ts";
-import { storeFailure } from "../../client/store-problem.ts";
-import type { KeyValue, KvClient } from "../../store/kv.ts";
+import { type Follower, followPrefix, isDelete } from "../../store/client/follow-prefix.ts";
+import { storeFailure } from "../../store/client/store-problem.ts";
+import type { KeyValue, KvClient } from "../../store/state/kv.ts";
 import type { SubnetLease } from "../core/lease.ts";
 import { LeaseSet, parseLeaseRecord } from "../core/lease-set.ts";
 import type { NetworkKeys } from "./keys.ts";

@@ -1,7 +1,7 @@
 /** A button that changes the cluster after a confirmation. */
 import type { ComponentChildren, JSX, RefObject } from "preact";
 import { useEffect, useId, useLayoutEffect, useRef, useState } from "preact/hooks";
-import type { DeployResponse } from "../../apps/services/core/views.ts";
+import type { DeployResponse } from "../../apps/rollout/controller/core/views/views.ts";
 import { type ApiError, asApiError } from "../api.ts";
 import { noLeaderText, useHasLeader } from "../freshness.ts";
 import { type Live, refreshAll, sleep } from "../live.ts";

@@ -2,7 +2,7 @@
 import type { ComponentChildren, JSX } from "preact";
 import { useCallback, useMemo, useState } from "preact/hooks";
 import { localTimeText } from "../../base/duration.ts";
-import type { AgentStatus } from "../../status/document.ts";
+import type { AgentStatus } from "../../cluster/status/document.ts";
 import { FreshnessContext, noLeaderText, type Outdated } from "../freshness.ts";
 import { type Live, useNow } from "../live.ts";
 import { ago, sentence, visible } from "../model/text.ts";

@@ -1,9 +1,9 @@
 /** What a change does, in the server's words, as the commands print it. */
 import type { JSX } from "preact";
-import type { PlanItem } from "../../apps/releases/core/plan.ts";
-import { dataLines } from "../../apps/services/core/data-text.ts";
-import type { DeployResponse } from "../../apps/services/core/views.ts";
-import { localName } from "../../apps/spec/names.ts";
+import { dataLines } from "../../apps/deploy/services/core/data-text.ts";
+import type { DeployResponse } from "../../apps/rollout/controller/core/views/views.ts";
+import type { PlanItem } from "../../apps/rollout/releases/core/plan.ts";
+import { localName } from "../../apps/spec/model/names.ts";
 import { sentence, visible } from "../model/text.ts";
 import { Notices } from "./layout.tsx";
 

@@ -1,7 +1,7 @@
 /** Why a service is failing, and which replica's log may say more. */
-import { exitCause } from "../../apps/replicas/core/causes.ts";
-import type { ServiceStatus } from "../../apps/services/core/views.ts";
-import type { UnitStatus } from "../../status/document.ts";
+import { exitCause } from "../../apps/replicas/driver/core/causes.ts";
+import type { ServiceStatus } from "../../apps/rollout/controller/core/views/views.ts";
+import type { UnitStatus } from "../../cluster/status/document.ts";
 import { serviceState, unitState } from "./states.ts";
 
 export interface Failure {

@@ -1,5 +1,5 @@
 /** Masks what looks like a password, so that a shared screen does not show it. It is no protection: the API gives operators the values. */
-import type { ServiceSpec } from "../../apps/spec/spec.ts";
+import type { ServiceSpec } from "../../apps/spec/model/spec.ts";
 import { hidden } from "../../units/core/hidden-values.ts";
 
 const secretWord =

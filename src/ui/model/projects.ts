@@ -1,9 +1,9 @@
 /** Groups services and routes by project. */
 
-import type { RouteView } from "../../apps/ingress/core/views.ts";
-import { healthOf, type ProjectSummary, type Survival } from "../../apps/projects/core/status.ts";
-import type { ServiceSummary } from "../../apps/services/core/views.ts";
-import { projectOf } from "../../apps/spec/names.ts";
+import { healthOf, type ProjectSummary, type Survival } from "../../apps/deploy/projects/core/status.ts";
+import type { ServiceSummary } from "../../apps/rollout/controller/core/views/views.ts";
+import { projectOf } from "../../apps/spec/model/names.ts";
+import type { RouteView } from "../../apps/traffic/ingress/core/views.ts";
 import { routeState, type State, serviceState, stateOf, worstFirst } from "./states.ts";
 
 export interface Project {

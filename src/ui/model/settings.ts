@@ -1,8 +1,8 @@
 /** A service's settings and their changes, in the keys of its file. */
 
-import { printSpec } from "../../apps/formats/print.ts";
-import type { VersionView } from "../../apps/services/core/views.ts";
-import type { ServiceSpec } from "../../apps/spec/spec.ts";
+import type { VersionView } from "../../apps/rollout/controller/core/views/views.ts";
+import { printSpec } from "../../apps/spec/formats/print.ts";
+import type { ServiceSpec } from "../../apps/spec/model/spec.ts";
 import { hidden } from "../../units/core/hidden-values.ts";
 import { lineDiff } from "./line-diff.ts";
 import { withoutPasswords } from "./passwords.ts";

@@ -1,8 +1,8 @@
 /** Reduces each service, replica, unit and machine to one status. */
 
-import type { RouteView } from "../../apps/ingress/core/views.ts";
-import type { ServiceSummary } from "../../apps/services/core/views.ts";
-import type { AgentStatus, HostStatus, MachineStatus, UnitStatus } from "../../status/document.ts";
+import type { ServiceSummary } from "../../apps/rollout/controller/core/views/views.ts";
+import type { RouteView } from "../../apps/traffic/ingress/core/views.ts";
+import type { AgentStatus, HostStatus, MachineStatus, UnitStatus } from "../../cluster/status/document.ts";
 
 export type Tone = "bad" | "warn" | "busy" | "good" | "idle";
 

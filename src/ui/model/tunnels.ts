@@ -1,7 +1,7 @@
 /** Combines the leases, the periodic pings from the metrics, and the last check into one row per peer. */
 
+import type { SubnetStatus } from "../../cluster/status/document.ts";
 import type { PeerCheck } from "../../network/api/network.ts";
-import type { SubnetStatus } from "../../status/document.ts";
 import { samplesOf } from "./metrics.ts";
 import type { State } from "./states.ts";
 

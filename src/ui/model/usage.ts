@@ -7,7 +7,7 @@ import {
   trafficNames,
   type Usage,
   type UsageHistory,
-} from "../../apps/usage/core/views.ts";
+} from "../../apps/monitoring/usage/core/views.ts";
 
 export type Subject = Pick<HistoryQuery, "host" | "project" | "service">;
 export type Current = Limits & { readonly [Name in SeriesName]?: number | null };

@@ -1,9 +1,9 @@
 /** The headline of the overview, and the page to which a problem leads. The problems and their advice are the server's. */
 
-import { adviceOf, type ClusterProblem, isListed } from "../../apps/alerts/core/views.ts";
-import type { RouteView } from "../../apps/ingress/core/views.ts";
-import type { ServiceSummary } from "../../apps/services/core/views.ts";
-import type { AgentStatus } from "../../status/document.ts";
+import { adviceOf, type ClusterProblem, isListed } from "../../apps/monitoring/alerts/core/views.ts";
+import type { ServiceSummary } from "../../apps/rollout/controller/core/views/views.ts";
+import type { RouteView } from "../../apps/traffic/ingress/core/views.ts";
+import type { AgentStatus } from "../../cluster/status/document.ts";
 import { linkTo } from "../cluster.ts";
 import { hostsOf, plainUnits, routeState, serviceState, type Tone, unitState, worstFirst } from "./states.ts";
 import { plural } from "./text.ts";

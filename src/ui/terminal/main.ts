@@ -12,7 +12,7 @@ import {
   sessionLimits,
   sessionProtocol,
   tokenProtocolPrefix,
-} from "../../apps/exec/core/protocol.ts";
+} from "../../apps/replicas/exec/core/protocol.ts";
 
 export type SessionEvent = Extract<Message, { type: "note" | "ready" | "exit" | "error" }>;
 

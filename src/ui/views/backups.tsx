@@ -1,7 +1,7 @@
 /** The backup settings, and the backups of a volume. */
 import type { JSX } from "preact";
-import type { BackupStatus, JobView, SubjectStatus } from "../../apps/backup/core/views.ts";
-import type { VolumeView } from "../../apps/volumes/core/views.ts";
+import type { BackupStatus, JobView, SubjectStatus } from "../../apps/data/backup/core/views.ts";
+import type { VolumeView } from "../../apps/data/volumes/core/views.ts";
 import { localTimeText } from "../../base/duration.ts";
 import { call } from "../api.ts";
 import { Badge, Card, Empty, Facts, Hint, Loaded, Name, Notices } from "../components/layout.tsx";

@@ -1,5 +1,5 @@
 import type { JSX } from "preact";
-import type { CertificateView } from "../../apps/certificates/core/views.ts";
+import type { CertificateView } from "../../apps/traffic/certificates/core/views.ts";
 import { Badge, Card, Empty, Loaded, StrongName } from "../components/layout.tsx";
 import { Table } from "../components/table.tsx";
 import { useRoute } from "../live.ts";

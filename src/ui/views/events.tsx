@@ -1,6 +1,6 @@
 /** The recent events of one service, or of the cluster. */
 import type { JSX } from "preact";
-import type { EventPage, ServiceEvent } from "../../apps/services/core/views.ts";
+import type { EventPage, ServiceEvent } from "../../apps/rollout/controller/core/views/views.ts";
 import { call } from "../api.ts";
 import { linkTo } from "../cluster.ts";
 import { Card, Empty, Loaded, Name } from "../components/layout.tsx";

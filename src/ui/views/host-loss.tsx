@@ -6,7 +6,7 @@ import {
   lossOutcomeText,
   type ProjectStatus,
   promiseFacts,
-} from "../../apps/projects/core/status.ts";
+} from "../../apps/deploy/projects/core/status.ts";
 import { Card, Empty, Facts, Name, StateText } from "../components/layout.tsx";
 import { Table } from "../components/table.tsx";
 import type { Tone } from "../model/states.ts";

@@ -1,5 +1,5 @@
 import type { JSX } from "preact";
-import type { ImageView } from "../../apps/images/core/views.ts";
+import type { ImageView } from "../../apps/replicas/images/core/views.ts";
 import { Badge, Empty, Loaded, Name, Notices, Page, StrongName } from "../components/layout.tsx";
 import { Table } from "../components/table.tsx";
 import { useRoute } from "../live.ts";

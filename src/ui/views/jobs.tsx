@@ -1,6 +1,6 @@
 /** A project's jobs, which an operator can run out of turn. */
 import type { JSX } from "preact";
-import type { ServiceSummary } from "../../apps/services/core/views.ts";
+import type { ServiceSummary } from "../../apps/rollout/controller/core/views/views.ts";
 import { call } from "../api.ts";
 import { Action } from "../components/action.tsx";
 import { Card, Name } from "../components/layout.tsx";

@@ -2,8 +2,8 @@
 
 import type { JSX } from "preact";
 import { useEffect, useLayoutEffect, useRef, useState } from "preact/hooks";
-import type { LogQuery, LogRecord } from "../../apps/logs/core/records.ts";
-import { serviceOfName } from "../../apps/spec/replica-unit.ts";
+import type { LogQuery, LogRecord } from "../../apps/monitoring/logs/core/records.ts";
+import { serviceOfName } from "../../apps/spec/model/replica-unit.ts";
 import { withoutColors } from "../../base/printable.ts";
 import { stream } from "../api.ts";
 import { type Cluster, linkTo } from "../cluster.ts";

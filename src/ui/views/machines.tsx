@@ -1,9 +1,9 @@
 /** What runs where, and what each machine uses and has reserved. */
 import type { JSX } from "preact";
-import type { HostUsage } from "../../apps/usage/core/views.ts";
+import type { HostUsage } from "../../apps/monitoring/usage/core/views.ts";
 import { localTimeText } from "../../base/duration.ts";
-import { type HostDrain, undrainEffect } from "../../status/core/drain.ts";
-import type { Resources } from "../../status/document.ts";
+import { type HostDrain, undrainEffect } from "../../cluster/status/core/drain.ts";
+import type { Resources } from "../../cluster/status/document.ts";
 import { drainingKey } from "../../units/core/report.ts";
 import { call } from "../api.ts";
 import { type Cluster, linkTo } from "../cluster.ts";

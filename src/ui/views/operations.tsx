@@ -1,16 +1,16 @@
 /** The running and recent operations, and the steps of one. */
 import type { JSX } from "preact";
+import type { TaskProgress } from "../../apps/data/volumes/core/views.ts";
+import type { RolloutResult } from "../../apps/deploy/services/core/project-operations.ts";
 import {
   isActive,
   type OperationSummary,
   type OperationView,
   operationLimits,
-} from "../../apps/operations/core/records.ts";
-import type { RolloutResult } from "../../apps/services/core/project-operations.ts";
-import { projectOf } from "../../apps/spec/names.ts";
-import type { TaskProgress } from "../../apps/volumes/core/views.ts";
+} from "../../apps/rollout/operations/core/records.ts";
+import { projectOf } from "../../apps/spec/model/names.ts";
 import { localTimeText } from "../../base/duration.ts";
-import { defaultProject } from "../../trust/core/project-patterns.ts";
+import { defaultProject } from "../../cluster/trust/core/project-patterns.ts";
 import { call } from "../api.ts";
 import { type Cluster, linkTo } from "../cluster.ts";
 import { Action } from "../components/action.tsx";

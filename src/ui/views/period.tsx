@@ -1,10 +1,10 @@
 /** What happened in a period that is selected in the charts: its events, and its logs. */
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
-import type { ServiceEvent } from "../../apps/services/core/views.ts";
-import { exactName } from "../../apps/spec/names.ts";
+import type { ServiceEvent } from "../../apps/rollout/controller/core/views/views.ts";
+import { exactName } from "../../apps/spec/model/names.ts";
 import { localTimeText } from "../../base/duration.ts";
-import { defaultProject } from "../../trust/core/project-patterns.ts";
+import { defaultProject } from "../../cluster/trust/core/project-patterns.ts";
 import { call } from "../api.ts";
 import type { Mark } from "../components/chart.tsx";
 import { Card, Empty, Loaded, Notice, Notices } from "../components/layout.tsx";

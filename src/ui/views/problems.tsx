@@ -1,6 +1,11 @@
 /** The problems, outages and planned work of `agent status`. */
 import type { JSX } from "preact";
-import type { ClusterProblem, OutageView, Overview, PlannedWork } from "../../apps/alerts/core/views.ts";
+import type {
+  ClusterProblem,
+  OutageView,
+  Overview,
+  PlannedWork,
+} from "../../apps/monitoring/alerts/core/views.ts";
 import { localTimeText } from "../../base/duration.ts";
 import { call } from "../api.ts";
 import { type Cluster, linkTo } from "../cluster.ts";

@@ -1,12 +1,12 @@
 /** A project: its card on the overview, and its own page. */
 
 import type { JSX } from "preact";
-import { portAddresses } from "../../apps/projects/core/addresses.ts";
-import type { ProjectSummary } from "../../apps/projects/core/status.ts";
-import type { ServiceSummary } from "../../apps/services/core/views.ts";
-import { localName, projectOf } from "../../apps/spec/names.ts";
-import type { Usage } from "../../apps/usage/core/views.ts";
-import type { AgentStatus } from "../../status/document.ts";
+import { portAddresses } from "../../apps/deploy/projects/core/addresses.ts";
+import type { ProjectSummary } from "../../apps/deploy/projects/core/status.ts";
+import type { Usage } from "../../apps/monitoring/usage/core/views.ts";
+import type { ServiceSummary } from "../../apps/rollout/controller/core/views/views.ts";
+import { localName, projectOf } from "../../apps/spec/model/names.ts";
+import type { AgentStatus } from "../../cluster/status/document.ts";
 import { type Cluster, linkTo } from "../cluster.ts";
 import {
   Badge,

@@ -1,9 +1,9 @@
 /** A project's releases, each with what it changed. */
 import type { JSX } from "preact";
-import type { ProjectStatus } from "../../apps/projects/core/status.ts";
-import { releaseLimits } from "../../apps/releases/core/release.ts";
-import { buildText, type ReleaseView, shortCommit } from "../../apps/releases/core/views.ts";
-import type { DeployResponse } from "../../apps/services/core/views.ts";
+import type { ProjectStatus } from "../../apps/deploy/projects/core/status.ts";
+import type { DeployResponse } from "../../apps/rollout/controller/core/views/views.ts";
+import { releaseLimits } from "../../apps/rollout/releases/core/release.ts";
+import { buildText, type ReleaseView, shortCommit } from "../../apps/rollout/releases/core/views.ts";
 import { call } from "../api.ts";
 import { linkTo } from "../cluster.ts";
 import { Action } from "../components/action.tsx";

@@ -1,6 +1,6 @@
 /** The HTTP routes of the cluster or of one service, and the proxies that serve them. */
 import type { JSX } from "preact";
-import type { AddressView, ProxyView, RouteList, RouteView } from "../../apps/ingress/core/views.ts";
+import type { AddressView, ProxyView, RouteList, RouteView } from "../../apps/traffic/ingress/core/views.ts";
 import { linkTo } from "../cluster.ts";
 import {
   Badge,

@@ -1,10 +1,10 @@
 /** One service: its rollout replica by replica, its placement, its versions, and the actions on it. */
 import type { JSX } from "preact";
-import type { DeployResponse, ServiceStatus } from "../../apps/services/core/views.ts";
-import { primaryText } from "../../apps/services/core/views.ts";
-import { serviceDomain } from "../../apps/spec/endpoints.ts";
-import { serviceLimits } from "../../apps/spec/spec.ts";
-import type { Usage } from "../../apps/usage/core/views.ts";
+import type { Usage } from "../../apps/monitoring/usage/core/views.ts";
+import type { DeployResponse, ServiceStatus } from "../../apps/rollout/controller/core/views/views.ts";
+import { primaryText } from "../../apps/rollout/controller/core/views/views.ts";
+import { serviceDomain } from "../../apps/spec/model/endpoints.ts";
+import { serviceLimits } from "../../apps/spec/model/spec.ts";
 import { call } from "../api.ts";
 import { type Cluster, linkTo } from "../cluster.ts";
 import { Action } from "../components/action.tsx";

@@ -1,6 +1,6 @@
 import type { JSX } from "preact";
-import type { ServiceSummary } from "../../apps/services/core/views.ts";
-import type { Usage } from "../../apps/usage/core/views.ts";
+import type { Usage } from "../../apps/monitoring/usage/core/views.ts";
+import type { ServiceSummary } from "../../apps/rollout/controller/core/views/views.ts";
 import { type Cluster, linkTo } from "../cluster.ts";
 import { Badge, Empty, Loaded, Meter, Name, NameLink, Page } from "../components/layout.tsx";
 import { Table } from "../components/table.tsx";

@@ -1,7 +1,7 @@
 /** The units that are not replicas of a service, and one unit. */
 import type { JSX } from "preact";
-import { serviceOfName } from "../../apps/spec/replica-unit.ts";
-import type { AgentStatus, UnitStatus } from "../../status/document.ts";
+import { serviceOfName } from "../../apps/spec/model/replica-unit.ts";
+import type { AgentStatus, UnitStatus } from "../../cluster/status/document.ts";
 import type { UnitOption } from "../../units/core/unit-file.ts";
 import { call } from "../api.ts";
 import { type Cluster, linkTo } from "../cluster.ts";

@@ -2,7 +2,13 @@
 
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
-import type { Figures, Limits, SeriesName, Usage, UsageHistory } from "../../apps/usage/core/views.ts";
+import type {
+  Figures,
+  Limits,
+  SeriesName,
+  Usage,
+  UsageHistory,
+} from "../../apps/monitoring/usage/core/views.ts";
 import { binarySizeText } from "../../base/size-text.ts";
 import { call } from "../api.ts";
 import { Chart } from "../components/chart.tsx";

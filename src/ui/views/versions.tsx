@@ -1,7 +1,11 @@
 /** A service's current settings, and its versions with their changes. */
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
-import type { DeployResponse, ServiceStatus, VersionView } from "../../apps/services/core/views.ts";
+import type {
+  DeployResponse,
+  ServiceStatus,
+  VersionView,
+} from "../../apps/rollout/controller/core/views/views.ts";
 import { call } from "../api.ts";
 import { Action } from "../components/action.tsx";
 import { Badge, Card, Diff, Loaded } from "../components/layout.tsx";

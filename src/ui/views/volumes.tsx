@@ -1,8 +1,8 @@
 /** Volumes: the list, and one volume with its backups. */
 import type { JSX } from "preact";
-import type { BackupStatus } from "../../apps/backup/core/views.ts";
-import { lossText } from "../../apps/spec/volumes.ts";
-import type { StandbyView, VolumeView } from "../../apps/volumes/core/views.ts";
+import type { BackupStatus } from "../../apps/data/backup/core/views.ts";
+import type { StandbyView, VolumeView } from "../../apps/data/volumes/core/views.ts";
+import { lossText } from "../../apps/spec/model/volumes.ts";
 import { call } from "../api.ts";
 import { type Cluster, linkTo } from "../cluster.ts";
 import {

@@ -1,7 +1,7 @@
 /** Answers of fleet's API that are failures (fleet.md 1.1), and how our errors become them. */
 import type { FastifyReply } from "fastify";
 import { AgentError } from "../../base/errors.ts";
-import { KvError } from "../../store/kv.ts";
+import { KvError } from "../../store/state/kv.ts";
 import { UnitsError } from "../core/errors.ts";
 
 /** fleetctl's tests look for this text. */

@@ -1,5 +1,6 @@
 /** The declarations of fleet's API. plugin.ts registers it, because fleet has its own responses to other methods and paths. */
-import { type Access, isReading, operators, readsUnits, viewers } from "../../api/core/access.ts";
+import { type Access, isReading, operators, readsUnits, viewers } from "../../host/routes/core/access.ts";
+import { type RouteGroup, routesWith } from "../../host/routes/route.ts";
 import {
   choice,
   either,
@@ -12,8 +13,7 @@ import {
   type TypeOf,
   text,
   where,
-} from "../../api/openapi/schema.ts";
-import { type RouteGroup, routesWith } from "../../api/route.ts";
+} from "../../host/routes/schema/schema.ts";
 import { drainingKey } from "../core/report.ts";
 import { firstJson, lowerCased, textOf } from "./json-body.ts";
 import { pageSize } from "./page.ts";

@@ -1,9 +1,9 @@
 /** The routes that agents call on the leader: reports, and what only the engine knows. */
 import { type Readable, Transform } from "node:stream";
 import type { FastifyRequest } from "fastify";
-import { admins, hosts, unlessFromHost } from "../../api/core/access.ts";
-import { undescribed } from "../../api/openapi/schema.ts";
-import { type RouteGroup, routesWith } from "../../api/route.ts";
+import { admins, hosts, unlessFromHost } from "../../host/routes/core/access.ts";
+import { type RouteGroup, routesWith } from "../../host/routes/route.ts";
+import { undescribed } from "../../host/routes/schema/schema.ts";
 import { readReport } from "../core/report.ts";
 import type { MachineView } from "../core/service.ts";
 import { replyError, replyThrown } from "./errors.ts";

@@ -3,7 +3,7 @@
  * in units/ and units/shell.
  */
 import type { FastifyInstance, FastifyPluginAsync, FastifyReply, FastifyRequest } from "fastify";
-import { hidesValues } from "../../api/connection-user.ts";
+import { hidesValues } from "../../host/connections/connection-user.ts";
 import type { UnitsService, UnitView } from "../core/service.ts";
 import { discoveryDocument } from "./discovery.ts";
 import { replyError, replyJson, replyThrown } from "./errors.ts";

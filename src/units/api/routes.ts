@@ -1,7 +1,7 @@
 /** The routes for units and machines that fleet's API lacks. */
-import { operators, readsUnits, viewers } from "../../api/core/access.ts";
-import { empty, flag, integer, object, optional, text } from "../../api/openapi/schema.ts";
-import { type RouteGroup, routesWith } from "../../api/route.ts";
+import { operators, readsUnits, viewers } from "../../host/routes/core/access.ts";
+import { type RouteGroup, routesWith } from "../../host/routes/route.ts";
+import { empty, flag, integer, object, optional, text } from "../../host/routes/schema/schema.ts";
 import type { HostsService, UnitsService } from "../core/service.ts";
 import { replyError, replyThrown } from "./errors.ts";
 import { explanation } from "./schemas.ts";

@@ -11,7 +11,7 @@ import {
   optional,
   text,
   view,
-} from "../../api/openapi/schema.ts";
+} from "../../host/routes/schema/schema.ts";
 import type { UnitExplanation } from "../core/explain.ts";
 import type { UnitOption } from "../core/unit-file.ts";
 

@@ -1,4 +1,4 @@
-/** What a host reports about its own disks and links (apps/health). */
+/** What a host reports about its own disks and links (apps/monitoring/health). */
 import { isObject } from "../../base/json.ts";
 import type { Problem } from "../../base/problem.ts";
 

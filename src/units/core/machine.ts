@@ -16,7 +16,7 @@
 import { assertNever } from "../../base/assert.ts";
 import { backoffMs } from "../../base/backoff.ts";
 import { Instant } from "../../base/ids.ts";
-import { differInHiddenValues } from "../../previous-release/units.ts";
+import { differInHiddenValues } from "../../base/previous-release/units.ts";
 import type { FoundUnit } from "./driver.ts";
 import { MultiMap } from "./multi-map.ts";
 import type { Unit } from "./registry.ts";

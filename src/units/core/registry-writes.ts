@@ -4,8 +4,8 @@
  */
 
 import { prefixEnd, utf8 } from "../../base/bytes.ts";
-import { claimFields } from "../../previous-release/records.ts";
-import type { Compare, Init, RequestOp, TxnRequest } from "../../store/kv.ts";
+import { claimFields } from "../../base/previous-release/records.ts";
+import type { Compare, Init, RequestOp, TxnRequest } from "../../store/state/kv.ts";
 import type { Decision } from "./engine.ts";
 import { registryKeys } from "./registry.ts";
 import type { DesiredState } from "./state.ts";

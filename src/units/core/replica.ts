@@ -3,7 +3,7 @@ import { jsonOrNull } from "../../base/json.ts";
 import type { UnitOption } from "./unit-file.ts";
 
 export const replicaSection = "X-Replica";
-/** Marks a unit that has placeholders for its private values (apps/spec/private-values.ts). */
+/** Marks a unit that has placeholders for its private values (apps/spec/model/private-values.ts). */
 export const valuesKey = "Values";
 
 /** Marks a unit whose container was started with its variables as arguments, before they were hidden. */

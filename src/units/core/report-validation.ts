@@ -7,8 +7,8 @@
 
 import ipaddr from "ipaddr.js";
 import { lowestFormat } from "../../base/format.ts";
+import { formatKnownTo } from "../../base/previous-release/hosts.ts";
 import { printable } from "../../base/printable.ts";
-import { formatKnownTo } from "../../previous-release/hosts.ts";
 import { validChecks } from "./host-checks.ts";
 import type { KnownMachine } from "./machine-table.ts";
 import type { Registry } from "./registry.ts";

@@ -1,4 +1,4 @@
-/** What a proxy remembers of its routes for the leader's record of outages (apps/alerts/core/route-outages.ts). */
+/** What a proxy remembers of its routes for the leader's record of outages (apps/monitoring/alerts/core/route-outages.ts). */
 import { isObject } from "../../base/json.ts";
 
 export const routeHistoryLimits = { rates: 256, spans: 32 } as const;

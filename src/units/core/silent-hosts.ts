@@ -1,6 +1,6 @@
 /**
  * Chooses the suspect machines that are worth a probe. One that does not answer it is unreachable, and its replicas get spares
- * (apps/services/core/spares.ts). A machine that is not probed, or that answers, keeps its replicas until it is gone.
+ * (apps/rollout/controller/core/placement/spares.ts). A machine that is not probed, or that answers, keeps its replicas until it is gone.
  *
  * While many are silent, none becomes unreachable. Probes then only decide whose replicas keep their traffic.
  */

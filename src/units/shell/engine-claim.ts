@@ -8,7 +8,7 @@ import { prefixEnd, utf8 } from "../../base/bytes.ts";
 import type { Clock } from "../../base/ports.ts";
 import { SharedRun } from "../../base/shared-run.ts";
 import { sleep } from "../../base/sleep.ts";
-import { type KvClient, KvError } from "../../store/kv.ts";
+import { type KvClient, KvError } from "../../store/state/kv.ts";
 import { registryKeys } from "../core/registry.ts";
 import { claimEngine } from "../core/registry-writes.ts";
 import type { RegistryView } from "./registry-view.ts";

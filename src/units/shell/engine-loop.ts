@@ -11,7 +11,7 @@ import { messageOf } from "../../base/errors.ts";
 import { Instant } from "../../base/ids.ts";
 import { LimitedLog } from "../../base/limited-log.ts";
 import type { Clock, Logger, Timer } from "../../base/ports.ts";
-import type { KvClient } from "../../store/kv.ts";
+import type { KvClient } from "../../store/state/kv.ts";
 import { type Decision, Engine } from "../core/engine.ts";
 import { hostTimings } from "../core/host-timings.ts";
 import { MachineTable, machinesMax } from "../core/machine-table.ts";

@@ -7,7 +7,7 @@ import { messageOf } from "../../base/errors.ts";
 import { Instant } from "../../base/ids.ts";
 import type { Clock, Logger } from "../../base/ports.ts";
 import { sleep } from "../../base/sleep.ts";
-import { type KvClient, KvError, type KvErrorCode } from "../../store/kv.ts";
+import { type KvClient, KvError, type KvErrorCode } from "../../store/state/kv.ts";
 import type { Decision } from "../core/engine.ts";
 import { writeDecisions } from "../core/registry-writes.ts";
 import { isStoreFull } from "./engine-claim.ts";

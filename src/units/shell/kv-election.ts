@@ -10,8 +10,8 @@ import { utf8 } from "../../base/bytes.ts";
 import type { Instant } from "../../base/ids.ts";
 import { jsonOrNull } from "../../base/json.ts";
 import type { Clock, Logger, Timer } from "../../base/ports.ts";
-import { storeProblem } from "../../client/store-problem.ts";
-import type { KvClient } from "../../store/kv.ts";
+import { storeProblem } from "../../store/client/store-problem.ts";
+import type { KvClient } from "../../store/state/kv.ts";
 import type { LeaderLocator } from "./ports.ts";
 
 /** fleet.md 6.1: 5 engine reconcile intervals of 2 s. */

@@ -4,8 +4,8 @@
  */
 import { Instant, type MemberId } from "../../base/ids.ts";
 import type { Clock, Logger, Timer } from "../../base/ports.ts";
-import { storeProblem } from "../../client/store-problem.ts";
-import { type KvClient, KvError } from "../../store/kv.ts";
+import { storeProblem } from "../../store/client/store-problem.ts";
+import { type KvClient, KvError } from "../../store/state/kv.ts";
 import type { LeaderLocator } from "./ports.ts";
 
 type Leader = NonNullable<Awaited<ReturnType<LeaderLocator["leader"]>>>;

@@ -5,7 +5,7 @@
 import { Instant } from "../../base/ids.ts";
 import type { Clock, Logger } from "../../base/ports.ts";
 import { sleep } from "../../base/sleep.ts";
-import type { KvClient } from "../../store/kv.ts";
+import type { KvClient } from "../../store/state/kv.ts";
 import { giveUpUnit } from "../core/registry-writes.ts";
 import type { MachineLoop } from "./machine-loop.ts";
 import type { RegistryView } from "./registry-view.ts";

@@ -20,7 +20,7 @@ export interface LeaderLocator {
   stretch?: number;
 }
 
-/** Lets the reports of a secured cluster's workers take the place of their check-ins (trust/DESIGN.md). */
+/** Lets the reports of a secured cluster's workers take the place of their check-ins (cluster/trust/DESIGN.md). */
 export interface CheckIns {
   /** On a worker: the tag of its last check-in, if that succeeded. */
   tag?(): string | undefined;

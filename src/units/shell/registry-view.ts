@@ -6,9 +6,9 @@ import { Instant } from "../../base/ids.ts";
 import type { Clock, Logger } from "../../base/ports.ts";
 import type { Steps } from "../../base/steps.ts";
 import { runSliced } from "../../base/time-slice.ts";
-import { followPrefix, isDelete } from "../../client/follow-prefix.ts";
-import { lacksRights, storeFailure } from "../../client/store-problem.ts";
-import { type Event, type KeyValue, type KvClient, KvError } from "../../store/kv.ts";
+import { followPrefix, isDelete } from "../../store/client/follow-prefix.ts";
+import { lacksRights, storeFailure } from "../../store/client/store-problem.ts";
+import { type Event, type KeyValue, type KvClient, KvError } from "../../store/state/kv.ts";
 import { Registry, type RegistryChange, type RegistryDelta } from "../core/registry.ts";
 
 interface Waiter {

@@ -2,7 +2,7 @@
 import { assert } from "../../base/assert.ts";
 import { utf8 } from "../../base/bytes.ts";
 import { AgentError } from "../../base/errors.ts";
-import type { KeyValue, KvClient } from "../../store/kv.ts";
+import type { KeyValue, KvClient } from "../../store/state/kv.ts";
 import { readContent, readHash, registryKeys, type UnitContent } from "../core/registry.ts";
 import {
   removeUnit,

@@ -6,7 +6,7 @@
 import { messageOf } from "../../base/errors.ts";
 import { Instant } from "../../base/ids.ts";
 import type { Clock, Logger, Timer } from "../../base/ports.ts";
-import type { KvClient } from "../../store/kv.ts";
+import type { KvClient } from "../../store/state/kv.ts";
 import type { UnitDriver } from "../core/driver.ts";
 import type { UnitExplanation } from "../core/explain.ts";
 import { presumedStates } from "../core/presumed.ts";

@@ -3,8 +3,8 @@
  * lock lies beside the units, under /run, and is the data directory's lock once more (storage/data-dir/lock).
  */
 import { mkdir } from "node:fs/promises";
-import { DataDirError } from "../../storage/data-dir/errors.ts";
-import { type DirectoryLock, lockDirectory } from "../../storage/data-dir/lock.ts";
+import { DataDirError } from "../../store/storage/data-dir/errors.ts";
+import { type DirectoryLock, lockDirectory } from "../../store/storage/data-dir/lock.ts";
 
 /** Held until released, or until the process ends. May be released twice. */
 export type HostLock = DirectoryLock;

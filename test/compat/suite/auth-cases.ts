@@ -2,7 +2,7 @@
 import { generateKeyPairSync } from "node:crypto";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { GrpcCode } from "../../../src/store/wire/grpc-code.ts";
+import { GrpcCode } from "../../../src/store/state/wire/grpc-code.ts";
 import {
   type CallOptions,
   type Case,

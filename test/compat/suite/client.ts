@@ -3,8 +3,8 @@
  * nothing of ours but the codecs stands between a case and the server.
  */
 import { type ClientHttp2Session, type ClientHttp2Stream, connect, constants } from "node:http2";
-import { decodeGrpcMessage, GrpcDeframer, grpcFrame } from "../../../src/store/wire/grpc-frame.ts";
-import type { GrpcStatus } from "../../../src/store/wire/status.ts";
+import { decodeGrpcMessage, GrpcDeframer, grpcFrame } from "../../../src/store/state/wire/grpc-frame.ts";
+import type { GrpcStatus } from "../../../src/store/state/wire/status.ts";
 import { rpcs } from "./rpcs.ts";
 
 export type Metadata = Readonly<Record<string, string>>;

@@ -1,5 +1,5 @@
 /** Lock and Election: etcd.md section 10. */
-import { GrpcCode } from "../../../src/store/wire/grpc-code.ts";
+import { GrpcCode } from "../../../src/store/state/wire/grpc-code.ts";
 import {
   abandon,
   type Case,

@@ -1,5 +1,5 @@
 /** Range, Put and DeleteRange: etcd.md 4.1 to 4.4. */
-import { GrpcCode } from "../../../src/store/wire/grpc-code.ts";
+import { GrpcCode } from "../../../src/store/state/wire/grpc-code.ts";
 import {
   absent,
   type Case,

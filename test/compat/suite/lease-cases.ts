@@ -1,5 +1,5 @@
 /** Lease: etcd.md section 6. */
-import { GrpcCode } from "../../../src/store/wire/grpc-code.ts";
+import { GrpcCode } from "../../../src/store/state/wire/grpc-code.ts";
 import {
   type Case,
   type CaseGroup,

@@ -1,6 +1,6 @@
 /** Maintenance, Cluster and health: etcd.md sections 1, 7, 8, 11. */
 import { createHash } from "node:crypto";
-import { GrpcCode } from "../../../src/store/wire/grpc-code.ts";
+import { GrpcCode } from "../../../src/store/state/wire/grpc-code.ts";
 import {
   type Case,
   type CaseGroup,

@@ -1,9 +1,9 @@
 /** Every rpc of etcd's v3 surface (etcd.md section 2) by its name: path, codecs, kind. What the suite may call. */
-import { adminPath, adminRpcs } from "../../../src/store/admin.ts";
-import * as admin from "../../../src/store/wire/admin-messages.ts";
-import * as concurrency from "../../../src/store/wire/concurrency-messages.ts";
-import * as wire from "../../../src/store/wire/messages.ts";
-import type { Codec } from "../../../src/store/wire/protobuf.ts";
+import { adminPath, adminRpcs } from "../../../src/store/state/admin.ts";
+import * as admin from "../../../src/store/state/wire/admin-messages.ts";
+import * as concurrency from "../../../src/store/state/wire/concurrency-messages.ts";
+import * as wire from "../../../src/store/state/wire/messages.ts";
+import type { Codec } from "../../../src/store/state/wire/protobuf.ts";
 
 export interface Rpc {
   readonly path: string;

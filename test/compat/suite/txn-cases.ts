@@ -1,5 +1,5 @@
 /** Txn: etcd.md 4.5. */
-import { GrpcCode } from "../../../src/store/wire/grpc-code.ts";
+import { GrpcCode } from "../../../src/store/state/wire/grpc-code.ts";
 import { type Case, type CaseGroup, call, type Fields, refused, rev, type Step } from "./case.ts";
 
 const { INVALID_ARGUMENT, NOT_FOUND } = GrpcCode;

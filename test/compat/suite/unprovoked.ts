@@ -1,8 +1,8 @@
 /**
  * The error texts of etcd.md section 11 that no case of the suite provokes, and why. suite.coverage.test.ts checks that every text
- * of store/wire/status.ts is either in a case or here, and not in both.
+ * of store/state/wire/status.ts is either in a case or here, and not in both.
  */
-import type { KvErrorCode } from "../../../src/store/errors.ts";
+import type { KvErrorCode } from "../../../src/store/state/errors.ts";
 
 export const unprovoked: Readonly<Partial<Record<KvErrorCode, string>>> = {
   "kv.leader-changed":
@@ -19,7 +19,7 @@ export const unprovoked: Readonly<Partial<Record<KvErrorCode, string>>> = {
   "kv.canceled": "only seen by the server: whoever cancels a call reads no answer",
   "kv.watch-canceled": "as above",
   "kv.member-exists": "a member id holds the time at which it was made; two can only be equal by chance",
-  "kv.learner-unsupported": "needs a learner that runs: test of src/server/membership",
+  "kv.learner-unsupported": "needs a learner that runs: test of src/store/server/membership",
   "kv.cluster-id-mismatch": "between peers only",
   "kv.not-primary-lessor": "a follower forwards; the leader must step down between its check and the renewal",
   "kv.not-capable": "members of one cluster run one version here; nothing is less capable",

@@ -1,5 +1,5 @@
 /** Turns the suite's way of writing messages into codec values and back, and compares (case.ts). */
-import type { Codec, Field } from "../../../src/store/wire/protobuf.ts";
+import type { Codec, Field } from "../../../src/store/state/wire/protobuf.ts";
 import { type Fields, Mark } from "./case.ts";
 
 /** What the run of one case remembers. */

@@ -1,5 +1,5 @@
 /** Watch: etcd.md section 5. */
-import { GrpcCode } from "../../../src/store/wire/grpc-code.ts";
+import { GrpcCode } from "../../../src/store/state/wire/grpc-code.ts";
 import {
   absent,
   type Case,

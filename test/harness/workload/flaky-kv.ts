@@ -3,7 +3,7 @@
  * and forgets, as faults do, and that can be made to lie in one way, as a broken store would.
  */
 import { Instant } from "../../../src/base/ids.ts";
-import { type KvClient, KvError, type WatchSink, type WatchStream } from "../../../src/store/kv.ts";
+import { type KvClient, KvError, type WatchSink, type WatchStream } from "../../../src/store/state/kv.ts";
 import type { MemoryKv } from "../../support/memory-kv.ts";
 import type { SeededRandom } from "../../support/random.ts";
 import type { VirtualClock } from "../../support/virtual-clock.ts";

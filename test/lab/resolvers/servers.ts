@@ -3,13 +3,13 @@ import { execFileSync } from "node:child_process";
 import { createSocket } from "node:dgram";
 import { writeFileSync } from "node:fs";
 import packet from "dns-packet";
-import { DnsServer } from "../../../src/apps/dns/shell/server.ts";
-import { clusterResolver } from "../../../src/apps/replicas/core/resolver.ts";
-import { MemberIndex } from "../../../src/apps/spec/membership.ts";
+import { clusterResolver } from "../../../src/apps/replicas/driver/core/resolver.ts";
+import { MemberIndex } from "../../../src/apps/spec/model/membership.ts";
+import { DnsServer } from "../../../src/apps/traffic/dns/shell/server.ts";
 import { silent } from "../../../src/base/ports.ts";
 import { systemClock as clock } from "../../../src/host/clock.ts";
 import { MemoryKv } from "../../support/memory-kv.ts";
-import { web } from "../../unit/apps/dns/sample.ts";
+import { web } from "../../unit/apps/traffic/dns/sample.ts";
 
 const directory = process.argv[2]!;
 const gateways = ["127.21.1.1", "127.21.2.1", "127.21.3.1"];

@@ -1,6 +1,6 @@
 /** A simulated host's balancer: it applies the real Directory after a delay, and its rules outlive the agent's process. */
 
-import { Directory } from "../../../src/apps/services/shell/directory.ts";
+import { Directory } from "../../../src/apps/rollout/controller/shell/directory.ts";
 import { Instant } from "../../../src/base/ids.ts";
 import type { UnitsModule } from "../../../src/units/shell/units.ts";
 import type { SeededRandom } from "../../support/random.ts";

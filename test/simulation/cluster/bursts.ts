@@ -1,6 +1,6 @@
 /** A client that writes back to back to the leader around each fault, so that the fault finds appends delayed (append-batcher.ts). */
-import { KvError } from "../../../src/store/kv.ts";
-import * as wire from "../../../src/store/wire/messages.ts";
+import { KvError } from "../../../src/store/state/kv.ts";
+import * as wire from "../../../src/store/state/wire/messages.ts";
 import type { Host } from "./host.ts";
 import type { Fault } from "./plan.ts";
 import type { Turns } from "./turns.ts";

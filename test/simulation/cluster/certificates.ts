@@ -8,22 +8,23 @@
  *
  * A leader with a wrong wall clock rejects good certificates and misreads delays, so only the first check applies after a clock step.
  */
-import { rejected, unavailable } from "../../../src/apps/certificates/core/errors.ts";
+
+import { Secrets } from "../../../src/apps/replicas/secrets/shell/store.ts";
+import { storeKey } from "../../../src/apps/rollout/controller/core/records.ts";
+import { rejected, unavailable } from "../../../src/apps/traffic/certificates/core/errors.ts";
 import {
   accountIn,
   certificateKeys,
   nameRecordIn,
   secretNames,
-} from "../../../src/apps/certificates/core/records.ts";
-import { leadCertificates } from "../../../src/apps/certificates/shell/lead.ts";
-import { CertificateOperations } from "../../../src/apps/certificates/shell/operations.ts";
-import { Secrets } from "../../../src/apps/secrets/shell/store.ts";
-import { storeKey } from "../../../src/apps/services/core/records.ts";
+} from "../../../src/apps/traffic/certificates/core/records.ts";
+import { leadCertificates } from "../../../src/apps/traffic/certificates/shell/lead.ts";
+import { CertificateOperations } from "../../../src/apps/traffic/certificates/shell/operations.ts";
 import { utf8 } from "../../../src/base/bytes.ts";
 import { AgentError } from "../../../src/base/errors.ts";
 import { silent } from "../../../src/base/ports.ts";
 import { sleep } from "../../../src/base/sleep.ts";
-import type { KvClient } from "../../../src/store/kv.ts";
+import type { KvClient } from "../../../src/store/state/kv.ts";
 import { ModelCa, rateLimited, routesWrite } from "../../support/model-ca.ts";
 import { seededRandom } from "../../support/random.ts";
 import type { DeployerModules } from "./deployer.ts";

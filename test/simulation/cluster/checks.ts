@@ -5,8 +5,8 @@
  */
 import type { Index, MemberId, Term } from "../../../src/base/ids.ts";
 import { hex } from "../../../src/base/ids.ts";
-import type { Entry } from "../../../src/raft/entry.ts";
-import type { Raft } from "../../../src/raft/raft.ts";
+import type { Entry } from "../../../src/store/raft/entry.ts";
+import type { Raft } from "../../../src/store/raft/raft.ts";
 import { type Footprint, footprint, regressions, violations } from "../../support/raft-invariants.ts";
 import { Violation } from "../checks.ts";
 

@@ -3,7 +3,7 @@
  * dies. The server's code runs as the server's, the client's as the world's.
  */
 import { Cancellation } from "../../../src/base/cancel.ts";
-import { type KvClient, KvError, type WatchSink, type WatchStream } from "../../../src/store/kv.ts";
+import { type KvClient, KvError, type WatchSink, type WatchStream } from "../../../src/store/state/kv.ts";
 import type { SeededRandom } from "../../support/random.ts";
 import type { SimProcess, Turns } from "./turns.ts";
 

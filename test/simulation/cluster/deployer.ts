@@ -9,20 +9,20 @@
  * - Once the faults are over, every rollout ends, and exactly the deployed versions run.
  */
 
-import { Catalog } from "../../../src/apps/services/core/catalog.ts";
-import type { ServiceState, Version } from "../../../src/apps/services/core/records.ts";
-import type { LeaderAccess } from "../../../src/apps/services/shell/leader-access.ts";
-import type { Endpoints } from "../../../src/apps/spec/endpoints.ts";
-import type { Membership } from "../../../src/apps/spec/membership.ts";
-import { defaultRollout, defaultSpec, type ServiceSpec } from "../../../src/apps/spec/spec.ts";
-import { isHeld } from "../../../src/apps/spec/volumes.ts";
-import { parseEntries, timelinePrefix } from "../../../src/apps/timeline/core/entries.ts";
+import type { LeaderAccess } from "../../../src/apps/deploy/services/shell/leader-access.ts";
+import { Catalog } from "../../../src/apps/rollout/controller/core/catalog.ts";
+import type { ServiceState, Version } from "../../../src/apps/rollout/controller/core/records.ts";
+import { parseEntries, timelinePrefix } from "../../../src/apps/rollout/timeline/core/entries.ts";
+import type { Endpoints } from "../../../src/apps/spec/model/endpoints.ts";
+import type { Membership } from "../../../src/apps/spec/model/membership.ts";
+import { defaultRollout, defaultSpec, type ServiceSpec } from "../../../src/apps/spec/model/spec.ts";
+import { isHeld } from "../../../src/apps/spec/model/volumes.ts";
 import { utf8 } from "../../../src/base/bytes.ts";
 import { AgentError } from "../../../src/base/errors.ts";
 import { Instant } from "../../../src/base/ids.ts";
 import type { Clock } from "../../../src/base/ports.ts";
 import { sleep } from "../../../src/base/sleep.ts";
-import type { KvClient } from "../../../src/store/kv.ts";
+import type { KvClient } from "../../../src/store/state/kv.ts";
 import type { Unit } from "../../../src/units/core/registry.ts";
 import { drainingKey } from "../../../src/units/core/report.ts";
 import type { EngineContext } from "../../../src/units/shell/engine-companion.ts";

@@ -1,7 +1,7 @@
 /** One disk fault at a time on three servers, while the usual clients run and are checked. */
 import type { Clock } from "../../../src/base/ports.ts";
 import { sleep } from "../../../src/base/sleep.ts";
-import type { KvError } from "../../../src/store/errors.ts";
+import type { KvError } from "../../../src/store/state/errors.ts";
 import type { Faults } from "./faults.ts";
 import type { Host } from "./host.ts";
 import type { Turns } from "./turns.ts";

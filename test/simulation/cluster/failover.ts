@@ -3,7 +3,7 @@
  * seconds, and gets them back if it returns with them. No other fault starts a replica. In the end, the spread returns by itself,
  * and then nothing moves.
  */
-import { defaultRollout, defaultSpec, type ServiceSpec } from "../../../src/apps/spec/spec.ts";
+import { defaultRollout, defaultSpec, type ServiceSpec } from "../../../src/apps/spec/model/spec.ts";
 import type { Clock } from "../../../src/base/ports.ts";
 import { sleep } from "../../../src/base/sleep.ts";
 import type { SeededRandom } from "../../support/random.ts";

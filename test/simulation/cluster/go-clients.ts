@@ -6,11 +6,11 @@
 import { Instant } from "../../../src/base/ids.ts";
 import type { Clock } from "../../../src/base/ports.ts";
 import { sleep } from "../../../src/base/sleep.ts";
-import { type KvClient, KvError } from "../../../src/store/kv.ts";
-import { GrpcCode } from "../../../src/store/wire/grpc-code.ts";
-import * as wire from "../../../src/store/wire/messages.ts";
-import type { Codec, Init } from "../../../src/store/wire/protobuf.ts";
-import { type GrpcStatus, kvErrorOfStatus } from "../../../src/store/wire/status.ts";
+import { type KvClient, KvError } from "../../../src/store/state/kv.ts";
+import { GrpcCode } from "../../../src/store/state/wire/grpc-code.ts";
+import * as wire from "../../../src/store/state/wire/messages.ts";
+import type { Codec, Init } from "../../../src/store/state/wire/protobuf.ts";
+import { type GrpcStatus, kvErrorOfStatus } from "../../../src/store/state/wire/status.ts";
 import type { SeededRandom } from "../../support/random.ts";
 import { GrpcAttempt } from "./grpc-attempt.ts";
 import type { Host } from "./host.ts";

@@ -4,14 +4,14 @@
  */
 import type { Socket } from "node:net";
 import { Duplex } from "node:stream";
-import { Flag, FrameType, frameHeaderBytes, int31Max, preface } from "../../../src/http/http2/frame.ts";
-import { HpackDecoder } from "../../../src/http/http2/hpack/decoder.ts";
-import { encodeHeaders } from "../../../src/http/http2/hpack/encode.ts";
-import { GrpcCode } from "../../../src/store/wire/grpc-code.ts";
-import { decodeGrpcMessage, grpcFrame, grpcPrefixBytes } from "../../../src/store/wire/grpc-frame.ts";
-import type { GrpcStatus } from "../../../src/store/wire/status.ts";
+import { Flag, FrameType, frameHeaderBytes, int31Max, preface } from "../../../src/host/http2/frame.ts";
+import { HpackDecoder } from "../../../src/host/http2/hpack/decoder.ts";
+import { encodeHeaders } from "../../../src/host/http2/hpack/encode.ts";
+import { GrpcCode } from "../../../src/store/state/wire/grpc-code.ts";
+import { decodeGrpcMessage, grpcFrame, grpcPrefixBytes } from "../../../src/store/state/wire/grpc-frame.ts";
+import type { GrpcStatus } from "../../../src/store/state/wire/status.ts";
 import type { SeededRandom } from "../../support/random.ts";
-import { data, headers, reset, settings } from "../../unit/http/http2/support.ts";
+import { data, headers, reset, settings } from "../../unit/host/http2/support.ts";
 import type { Life } from "./host.ts";
 import type { SimProcess, Turns } from "./turns.ts";
 

@@ -3,41 +3,41 @@
  * the real server over simulated parts, with the units module and the network module.
  */
 
-import { MetricRegistry } from "../../../src/api/ops/metric-registry.ts";
-import { DirectGrpcServer } from "../../../src/api/transport/direct-grpc-server.ts";
-import { v3Methods } from "../../../src/api/v3/methods.ts";
-import { projectTask } from "../../../src/apps/projects/shell/commands.ts";
-import { LeaderAccess } from "../../../src/apps/services/shell/leader-access.ts";
-import type { LeaderCommands } from "../../../src/apps/services/shell/leader-commands.ts";
-import { leadVolumes } from "../../../src/apps/volumes/shell/access.ts";
-import { openOperations, type VolumeOperations } from "../../../src/apps/volumes/shell/operations.ts";
+import { parseConfig } from "../../../src/agent/config/config.ts";
+import { startMigrations } from "../../../src/agent/upgrade/shell/migrator.ts";
+import { leadVolumes } from "../../../src/apps/data/volumes/shell/access.ts";
+import { openOperations, type VolumeOperations } from "../../../src/apps/data/volumes/shell/operations.ts";
+import { projectTask } from "../../../src/apps/deploy/projects/shell/commands.ts";
+import { LeaderAccess } from "../../../src/apps/deploy/services/shell/leader-access.ts";
+import type { LeaderCommands } from "../../../src/apps/rollout/controller/shell/leader-commands.ts";
 import { highestFormat } from "../../../src/base/format.ts";
 import { Instant, MemberId } from "../../../src/base/ids.ts";
 import { type Logger, silent } from "../../../src/base/ports.ts";
 import { Scope } from "../../../src/base/scope.ts";
 import { sleep } from "../../../src/base/sleep.ts";
-import { parseConfig } from "../../../src/config/config.ts";
+import { ServiceError } from "../../../src/cluster/records/core/service-error.ts";
 import type { NetworkModule } from "../../../src/network/shell/module.ts";
 import { startNetwork } from "../../../src/network/shell/network.ts";
-import { ServiceError } from "../../../src/records/core/service-error.ts";
-import { prepareAuth } from "../../../src/server/auth/open.ts";
-import { composeServer } from "../../../src/server/compose-server.ts";
-import { type DiskPort, DiskSpace } from "../../../src/server/disk/disk-space.ts";
-import { type ClusterIdentity, clusterIdentity } from "../../../src/server/identity.ts";
-import { serverMeters } from "../../../src/server/maintenance/server-meters.ts";
-import { confirmedViewPath, parseClusterView } from "../../../src/server/membership/cluster-view.ts";
-import { joinCluster } from "../../../src/server/membership/join.ts";
-import type { Server, ServerOptions } from "../../../src/server/server-types.ts";
-import { SnapshotFiles } from "../../../src/storage/snapshot/snapshot-files.ts";
-import { Wal } from "../../../src/storage/wal/wal.ts";
-import type { KvClient } from "../../../src/store/kv.ts";
+import { MetricRegistry } from "../../../src/store/api/ops/metric-registry.ts";
+import { DirectGrpcServer } from "../../../src/store/api/transport/direct-grpc-server.ts";
+import { v3Methods } from "../../../src/store/api/v3/methods.ts";
+import { prepareAuth } from "../../../src/store/server/auth/open.ts";
+import { composeServer } from "../../../src/store/server/compose-server.ts";
+import { type DiskPort, DiskSpace } from "../../../src/store/server/disk/disk-space.ts";
+import { type ClusterIdentity, clusterIdentity } from "../../../src/store/server/identity.ts";
+import { serverMeters } from "../../../src/store/server/maintenance/server-meters.ts";
+import { confirmedViewPath, parseClusterView } from "../../../src/store/server/membership/cluster-view.ts";
+import { joinCluster } from "../../../src/store/server/membership/join.ts";
+import type { Server, ServerOptions } from "../../../src/store/server/server-types.ts";
+import type { KvClient } from "../../../src/store/state/kv.ts";
+import { SnapshotFiles } from "../../../src/store/storage/snapshot/snapshot-files.ts";
+import { Wal } from "../../../src/store/storage/wal/wal.ts";
 import { readReport } from "../../../src/units/core/report.ts";
 import type { HostIdentity } from "../../../src/units/core/report-validation.ts";
 import type { EngineContext } from "../../../src/units/shell/engine-companion.ts";
 import { MemberLeaderLocator } from "../../../src/units/shell/leader-locator.ts";
 import type { PeerHttp } from "../../../src/units/shell/ports.ts";
 import type { UnitsModule } from "../../../src/units/shell/units.ts";
-import { startMigrations } from "../../../src/upgrade/shell/migrator.ts";
 import { askEngine } from "../../support/ask-engine.ts";
 import { FakeUnitHost } from "../../support/fake-unit-host.ts";
 import { type SeededRandom, seededRandom } from "../../support/random.ts";
@@ -372,7 +372,7 @@ export class Host {
     };
   }
 
-  /** As server/membership/identify.ts does without a data directory. */
+  /** As store/server/membership/identify.ts does without a data directory. */
   async #identify(process: SimProcess, options: ServerOptions): Promise<ClusterIdentity> {
     if (!this.joining) return clusterIdentity(this.name, options.initialCluster, token);
     const { network } = this.#modules;

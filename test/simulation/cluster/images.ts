@@ -5,17 +5,18 @@
  * - Pinning a version changes no unit.
  * - An update never repeats a digest whose rollout failed, and a bad digest is never recorded as deployed.
  */
-import { Updates } from "../../../src/apps/images/shell/updates.ts";
-import { Catalog } from "../../../src/apps/services/core/catalog.ts";
-import type { ImageLookup } from "../../../src/apps/services/core/image-choice.ts";
-import type { ServiceState, Version } from "../../../src/apps/services/core/records.ts";
-import { replicaText } from "../../../src/apps/services/core/template.ts";
-import type { HostBuild, ImagePin } from "../../../src/apps/spec/image.ts";
-import type { ContainerSpec } from "../../../src/apps/spec/spec.ts";
+
+import type { ImageLookup } from "../../../src/apps/deploy/services/core/image-choice.ts";
+import { Updates } from "../../../src/apps/replicas/images/shell/updates.ts";
+import { Catalog } from "../../../src/apps/rollout/controller/core/catalog.ts";
+import type { ServiceState, Version } from "../../../src/apps/rollout/controller/core/records.ts";
+import { replicaText } from "../../../src/apps/rollout/controller/core/template.ts";
+import type { HostBuild, ImagePin } from "../../../src/apps/spec/model/image.ts";
+import type { ContainerSpec } from "../../../src/apps/spec/model/spec.ts";
 import { Instant } from "../../../src/base/ids.ts";
 import { silent } from "../../../src/base/ports.ts";
 import type { Registry } from "../../../src/units/core/registry.ts";
-import { container } from "../../unit/apps/replicas/sample.ts";
+import { container } from "../../unit/apps/replicas/driver/sample.ts";
 import type { DeployerModules } from "./deployer.ts";
 import type { Life } from "./host.ts";
 

@@ -1,14 +1,14 @@
 /**
- * Checks server/core/quorum.ts against real members. Each round begins with lost hosts, broken links, a hung disk or another leader.
+ * Checks store/server/core/quorum.ts against real members. Each round begins with lost hosts, broken links, a hung disk or another leader.
  * Then every server that a survey calls safe loses power in turn, and a server that is no witness has to commit a write as the leader.
  * The last round also removes a server that may be removed.
  */
 import { hex } from "../../../src/base/ids.ts";
 import { type Clock, silent } from "../../../src/base/ports.ts";
 import { sleep } from "../../../src/base/sleep.ts";
-import { lossObstacle, removalObstacle, type ServerFacts } from "../../../src/server/core/quorum.ts";
-import type { Server } from "../../../src/server/server-types.ts";
-import { passOnLeadership } from "../../../src/trust/shell/witness.ts";
+import { passOnLeadership } from "../../../src/cluster/trust/shell/witness.ts";
+import { lossObstacle, removalObstacle, type ServerFacts } from "../../../src/store/server/core/quorum.ts";
+import type { Server } from "../../../src/store/server/server-types.ts";
 import type { SeededRandom } from "../../support/random.ts";
 import type { Host } from "./host.ts";
 import type { SimNetwork } from "./network.ts";

@@ -6,11 +6,15 @@
 import type { CancelSignal } from "../../../src/base/cancel.ts";
 import { Instant, type MemberId } from "../../../src/base/ids.ts";
 import type { Timer } from "../../../src/base/ports.ts";
-import { decodeMessage } from "../../../src/peer/codec.ts";
-import { PeerError } from "../../../src/peer/errors.ts";
-import { type SnapshotDelivery, type SnapshotSource, stallMs } from "../../../src/peer/snapshot-offer.ts";
-import type { Message } from "../../../src/raft/message.ts";
-import type { PeerNetwork, PeerNetworkHandlers } from "../../../src/server/server-parts.ts";
+import { decodeMessage } from "../../../src/store/peer/codec.ts";
+import { PeerError } from "../../../src/store/peer/errors.ts";
+import {
+  type SnapshotDelivery,
+  type SnapshotSource,
+  stallMs,
+} from "../../../src/store/peer/snapshot-offer.ts";
+import type { Message } from "../../../src/store/raft/message.ts";
+import type { PeerNetwork, PeerNetworkHandlers } from "../../../src/store/server/server-parts.ts";
 import { encodeMessage } from "../../support/peer-message.ts";
 import type { SeededRandom } from "../../support/random.ts";
 import type { SimProcess, Turns } from "./turns.ts";
@@ -187,7 +191,7 @@ export class SimNetwork {
     });
   }
 
-  /** Brings a snapshot file to another member, from the byte that it asks for, as peer/snapshot-sender.ts does. */
+  /** Brings a snapshot file to another member, from the byte that it asks for, as store/peer/snapshot-sender.ts does. */
   async stream(
     from: { id: MemberId; process: SimProcess },
     to: MemberId,

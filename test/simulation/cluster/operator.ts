@@ -4,8 +4,8 @@
  */
 import { hex, Instant, MemberId } from "../../../src/base/ids.ts";
 import type { Clock } from "../../../src/base/ports.ts";
-import type { AdminRequest, AdminResponse, AdminRpc } from "../../../src/store/admin.ts";
-import { KvError, type Member } from "../../../src/store/kv.ts";
+import type { AdminRequest, AdminResponse, AdminRpc } from "../../../src/store/state/admin.ts";
+import { KvError, type Member } from "../../../src/store/state/kv.ts";
 import type { SeededRandom } from "../../support/random.ts";
 import { travel } from "./client-kv.ts";
 import { type Host, hostName, type Life, peerUrl } from "./host.ts";

@@ -1,6 +1,6 @@
 /** Disks and overlay links that fail and recover between the plan's other faults. In the end, no host may be stored as faulty or gone. */
-import { Checker } from "../../../src/apps/health/shell/checker.ts";
-import { HealthLeader, handOver } from "../../../src/apps/health/shell/leader.ts";
+import { Checker } from "../../../src/apps/monitoring/health/shell/checker.ts";
+import { HealthLeader, handOver } from "../../../src/apps/monitoring/health/shell/leader.ts";
 import { hostStatesIn } from "../../../src/units/core/host-record.ts";
 import { modelOverlay } from "../../support/model-links.ts";
 import { seededRandom } from "../../support/random.ts";

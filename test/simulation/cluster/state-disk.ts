@@ -6,11 +6,11 @@
 import { fromLatin1, toLatin1 } from "../../../src/base/bytes.ts";
 import { Index, Instant } from "../../../src/base/ids.ts";
 import type { Clock } from "../../../src/base/ports.ts";
-import type { SnapshotMeta } from "../../../src/raft/entry.ts";
-import type { StateDatabase, StateDatabases, StateView } from "../../../src/server/server-parts.ts";
-import { decodeStream, type Row, StreamEncoder } from "../../../src/storage/level/stream-format.ts";
-import type { StoreWrite } from "../../../src/store/storage.ts";
-import { Table } from "../../../src/store/tables.ts";
+import type { SnapshotMeta } from "../../../src/store/raft/entry.ts";
+import type { StateDatabase, StateDatabases, StateView } from "../../../src/store/server/server-parts.ts";
+import type { StoreWrite } from "../../../src/store/state/storage.ts";
+import { Table } from "../../../src/store/state/tables.ts";
+import { decodeStream, type Row, StreamEncoder } from "../../../src/store/storage/level/stream-format.ts";
 import { runKey } from "../../support/memory-records.ts";
 import type { SeededRandom } from "../../support/random.ts";
 

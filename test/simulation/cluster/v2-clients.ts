@@ -5,8 +5,8 @@
 import { utf8 } from "../../../src/base/bytes.ts";
 import { Instant } from "../../../src/base/ids.ts";
 import type { Clock } from "../../../src/base/ports.ts";
-import { V2Error } from "../../../src/store/v2/errors.ts";
-import type { V2Client, V2Event, V2Node } from "../../../src/store/v2/v2-client.ts";
+import { V2Error } from "../../../src/store/state/v2/errors.ts";
+import type { V2Client, V2Event, V2Node } from "../../../src/store/state/v2/v2-client.ts";
 import type { SeededRandom } from "../../support/random.ts";
 import { aChange, type TextChange } from "../../support/v2-world.ts";
 import { travel } from "./client-kv.ts";

@@ -5,10 +5,10 @@
  * 2. A replica never starts on an empty directory, an outdated copy or another instance's data, unless a command asked for that.
  * 3. The latest rows of every volume stay on some disk until a command removes that volume.
  */
-import { gateVerdict } from "../../../src/apps/replicas/core/volume-gate.ts";
-import { Catalog } from "../../../src/apps/services/core/catalog.ts";
-import { settingsOf } from "../../../src/apps/spec/replica-unit.ts";
-import { isRunning, nameOfMount, volumeId } from "../../../src/apps/spec/volumes.ts";
+import { gateVerdict } from "../../../src/apps/replicas/driver/core/volume-gate.ts";
+import { Catalog } from "../../../src/apps/rollout/controller/core/catalog.ts";
+import { settingsOf } from "../../../src/apps/spec/model/replica-unit.ts";
+import { isRunning, nameOfMount, volumeId } from "../../../src/apps/spec/model/volumes.ts";
 import { parseUnitFile } from "../../../src/units/core/unit-file.ts";
 import { FakeDisks, type Files } from "../../support/fake-volume-hosts.ts";
 import type { DeployerModules } from "./deployer.ts";

@@ -1,8 +1,8 @@
 /** A backup repository in memory, in place of restic on the leader and on the hosts. */
-import { backupKeys, defaults } from "../../../src/apps/backup/core/records.ts";
-import { pendingTag } from "../../../src/apps/backup/core/snapshots.ts";
-import { Repository } from "../../../src/apps/backup/shell/repository.ts";
-import { conflict } from "../../../src/records/core/service-error.ts";
+import { backupKeys, defaults } from "../../../src/apps/data/backup/core/records.ts";
+import { pendingTag } from "../../../src/apps/data/backup/core/snapshots.ts";
+import { Repository } from "../../../src/apps/data/backup/shell/repository.ts";
+import { conflict } from "../../../src/cluster/records/core/service-error.ts";
 import type { World } from "./world.ts";
 
 export class FakeRestic {

@@ -1,12 +1,12 @@
 /** Performs commands on the simulated cluster as the CLI does: it reads the file, sends it, and follows the operation. */
 import { mkdirSync, writeFileSync } from "node:fs";
-import { ServiceFileError } from "../../../src/apps/formats/problems.ts";
-import { readServiceFiles } from "../../../src/apps/formats/read.ts";
-import { isActive, type Operation } from "../../../src/apps/operations/core/records.ts";
-import { verdictOf } from "../../../src/apps/services/core/verdict.ts";
-import type { DeployResponse, ServiceChange } from "../../../src/apps/services/core/views.ts";
+import { verdictOf } from "../../../src/apps/rollout/controller/core/views/verdict.ts";
+import type { DeployResponse, ServiceChange } from "../../../src/apps/rollout/controller/core/views/views.ts";
+import { isActive, type Operation } from "../../../src/apps/rollout/operations/core/records.ts";
+import { ServiceFileError } from "../../../src/apps/spec/formats/problems.ts";
+import { readServiceFiles } from "../../../src/apps/spec/formats/read.ts";
 import { sleep } from "../../../src/base/sleep.ts";
-import { ServiceError } from "../../../src/records/core/service-error.ts";
+import { ServiceError } from "../../../src/cluster/records/core/service-error.ts";
 import { writeMetadata } from "../../../src/units/core/registry-writes.ts";
 import { drainingKey } from "../../../src/units/core/report.ts";
 import type { Result } from "./events.ts";

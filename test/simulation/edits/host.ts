@@ -1,13 +1,13 @@
 /** A host that runs the units assigned to it behind the real volume gate. Its processes write the model's tokens. */
 
-import { gateVerdict, standbyIn } from "../../../src/apps/replicas/core/volume-gate.ts";
-import type { Version } from "../../../src/apps/services/core/records.ts";
-import { recordKeys } from "../../../src/apps/services/core/records.ts";
-import { openedVersion } from "../../../src/apps/services/core/sealed-values.ts";
-import { projectOf } from "../../../src/apps/spec/names.ts";
-import { privateValuesOf, withPrivateValues } from "../../../src/apps/spec/private-values.ts";
-import { type ReplicaSettings, settingsOf } from "../../../src/apps/spec/replica-unit.ts";
-import { nameOfMount } from "../../../src/apps/spec/volumes.ts";
+import { gateVerdict, standbyIn } from "../../../src/apps/replicas/driver/core/volume-gate.ts";
+import type { Version } from "../../../src/apps/rollout/controller/core/records.ts";
+import { recordKeys } from "../../../src/apps/rollout/controller/core/records.ts";
+import { openedVersion } from "../../../src/apps/rollout/controller/core/sealed-values.ts";
+import { projectOf } from "../../../src/apps/spec/model/names.ts";
+import { privateValuesOf, withPrivateValues } from "../../../src/apps/spec/model/private-values.ts";
+import { type ReplicaSettings, settingsOf } from "../../../src/apps/spec/model/replica-unit.ts";
+import { nameOfMount } from "../../../src/apps/spec/model/volumes.ts";
 import { highestFormat } from "../../../src/base/format.ts";
 import type { Registry, Unit } from "../../../src/units/core/registry.ts";
 import { drainingKey } from "../../../src/units/core/report.ts";

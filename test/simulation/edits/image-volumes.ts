@@ -1,5 +1,6 @@
 /** One host's directories for the VOLUME of an image. The real rules decide which are inherited, copied and saved. */
 import { hash } from "node:crypto";
+import type { ImageLookup } from "../../../src/apps/deploy/services/core/image-choice.ts";
 import {
   type ImageData,
   imageDataOf,
@@ -9,13 +10,12 @@ import {
   ownPaths,
   pathsIn,
   serialOf,
-} from "../../../src/apps/replicas/core/image-data.ts";
-import type { ReplicaUnit } from "../../../src/apps/replicas/core/unit.ts";
-import type { ClusterView } from "../../../src/apps/replicas/core/volume-gate.ts";
-import type { ImageLookup } from "../../../src/apps/services/core/image-choice.ts";
-import { isCachePath, savedVolumeName } from "../../../src/apps/spec/image-data.ts";
-import { serviceOfName } from "../../../src/apps/spec/replica-unit.ts";
-import type { VolumeName } from "../../../src/apps/spec/volumes.ts";
+} from "../../../src/apps/replicas/driver/core/image-data.ts";
+import type { ReplicaUnit } from "../../../src/apps/replicas/driver/core/unit.ts";
+import type { ClusterView } from "../../../src/apps/replicas/driver/core/volume-gate.ts";
+import { isCachePath, savedVolumeName } from "../../../src/apps/spec/model/image-data.ts";
+import { serviceOfName } from "../../../src/apps/spec/model/replica-unit.ts";
+import type { VolumeName } from "../../../src/apps/spec/model/volumes.ts";
 import type { Files } from "../../support/fake-volume-hosts.ts";
 import { imageVolumePath, isPath } from "./steps.ts";
 

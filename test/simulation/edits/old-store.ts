@@ -1,9 +1,13 @@
 /** Takes the store back to the records that came before slots, so that the next leader has to find out again where the data lies. */
 import assert from "node:assert/strict";
-import type { Catalog } from "../../../src/apps/services/core/catalog.ts";
-import { recordKeys, type ServiceState, storeKey } from "../../../src/apps/services/core/records.ts";
-import { dataMountsOf, sharesVolume } from "../../../src/apps/spec/mounts.ts";
-import { isHostPath, isSameName, type Volume, volumeId } from "../../../src/apps/spec/volumes.ts";
+import type { Catalog } from "../../../src/apps/rollout/controller/core/catalog.ts";
+import {
+  recordKeys,
+  type ServiceState,
+  storeKey,
+} from "../../../src/apps/rollout/controller/core/records.ts";
+import { dataMountsOf, sharesVolume } from "../../../src/apps/spec/model/mounts.ts";
+import { isHostPath, isSameName, type Volume, volumeId } from "../../../src/apps/spec/model/volumes.ts";
 import { highestFormat } from "../../../src/base/format.ts";
 import { registryKeys } from "../../../src/units/core/registry.ts";
 import { put, remove, writeUnit } from "../../../src/units/core/registry-writes.ts";

@@ -1,13 +1,14 @@
 /** A host's real lease and gate, over a simulated network, clock and freezer. */
-import { namesUnder } from "../../../src/apps/services/core/records.ts";
-import { standbyOwner } from "../../../src/apps/spec/standby.ts";
-import { volumeKeyPrefix } from "../../../src/apps/spec/volumes.ts";
-import { recordPairing } from "../../../src/apps/volumes/standby/shell/load-pairs.ts";
-import { Pairs } from "../../../src/apps/volumes/standby/shell/pairs.ts";
+
+import { recordPairing } from "../../../src/apps/data/volumes/standby/shell/load-pairs.ts";
+import { Pairs } from "../../../src/apps/data/volumes/standby/shell/pairs.ts";
+import { namesUnder } from "../../../src/apps/rollout/controller/core/records.ts";
+import { standbyOwner } from "../../../src/apps/spec/model/standby.ts";
+import { volumeKeyPrefix } from "../../../src/apps/spec/model/volumes.ts";
 import { formats } from "../../../src/base/format.ts";
 import { silent } from "../../../src/base/ports.ts";
 import { sleep } from "../../../src/base/sleep.ts";
-import { ServiceError } from "../../../src/records/core/service-error.ts";
+import { ServiceError } from "../../../src/cluster/records/core/service-error.ts";
 import type { Host } from "./host.ts";
 import type { World } from "./world.ts";
 

@@ -5,14 +5,14 @@
  */
 import { mkdirSync, writeFileSync } from "node:fs";
 import { isDeepStrictEqual } from "node:util";
-import { readServiceFiles } from "../../../src/apps/formats/read.ts";
-import { isActive } from "../../../src/apps/operations/core/records.ts";
-import type { PlanItem } from "../../../src/apps/releases/core/plan.ts";
-import type { DeployResponse } from "../../../src/apps/services/core/views.ts";
-import { imageInProject } from "../../../src/apps/spec/grant.ts";
-import type { ServiceSpec } from "../../../src/apps/spec/spec.ts";
+import type { DeployResponse } from "../../../src/apps/rollout/controller/core/views/views.ts";
+import { isActive } from "../../../src/apps/rollout/operations/core/records.ts";
+import type { PlanItem } from "../../../src/apps/rollout/releases/core/plan.ts";
+import { readServiceFiles } from "../../../src/apps/spec/formats/read.ts";
+import { imageInProject } from "../../../src/apps/spec/model/grant.ts";
+import type { ServiceSpec } from "../../../src/apps/spec/model/spec.ts";
 import { sleep } from "../../../src/base/sleep.ts";
-import { ServiceError } from "../../../src/records/core/service-error.ts";
+import { ServiceError } from "../../../src/cluster/records/core/service-error.ts";
 import { seededRandom } from "../../support/random.ts";
 import { Violation } from "./events.ts";
 import { World } from "./world.ts";

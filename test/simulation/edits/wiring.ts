@@ -1,5 +1,5 @@
 /** What the simulated hosts offer, and what they read from the registry. */
-import { goalOf, recordKeys } from "../../../src/apps/services/core/records.ts";
+import { goalOf, recordKeys } from "../../../src/apps/rollout/controller/core/records.ts";
 
 export const features = ["podman", "overlay", "systemd", "volumes", "btrfs", "ports", "reboot"];
 

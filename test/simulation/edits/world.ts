@@ -1,21 +1,21 @@
 /** The real engine, controller and volume tasks with simulated hosts. Time jumps from one event to the next. */
 
-import { BackupOperations } from "../../../src/apps/backup/shell/operations.ts";
-import { leadProjects, type ProjectCommands } from "../../../src/apps/projects/shell/commands.ts";
-import { Reboots } from "../../../src/apps/reboots/shell/reboots.ts";
-import { Controller } from "../../../src/apps/services/shell/controller.ts";
-import type { OperationPorts } from "../../../src/apps/services/shell/deploys.ts";
-import { Operations } from "../../../src/apps/services/shell/operations.ts";
-import type { ReplicaSettings } from "../../../src/apps/spec/replica-unit.ts";
-import { standbyOwner } from "../../../src/apps/spec/standby.ts";
-import { openOperations, type VolumeOperations } from "../../../src/apps/volumes/shell/operations.ts";
+import { startMigrations } from "../../../src/agent/upgrade/shell/migrator.ts";
+import { BackupOperations } from "../../../src/apps/data/backup/shell/operations.ts";
+import { openOperations, type VolumeOperations } from "../../../src/apps/data/volumes/shell/operations.ts";
+import { leadProjects, type ProjectCommands } from "../../../src/apps/deploy/projects/shell/commands.ts";
+import { Reboots } from "../../../src/apps/deploy/reboots/shell/reboots.ts";
+import type { OperationPorts } from "../../../src/apps/deploy/services/shell/deploys.ts";
+import { Operations } from "../../../src/apps/deploy/services/shell/operations.ts";
+import { Controller } from "../../../src/apps/rollout/controller/shell/controller.ts";
+import type { ReplicaSettings } from "../../../src/apps/spec/model/replica-unit.ts";
+import { standbyOwner } from "../../../src/apps/spec/model/standby.ts";
 import { highestFormat } from "../../../src/base/format.ts";
 import { silent } from "../../../src/base/ports.ts";
 import { sleep } from "../../../src/base/sleep.ts";
-import { ServiceError } from "../../../src/records/core/service-error.ts";
+import { ServiceError } from "../../../src/cluster/records/core/service-error.ts";
 import { EngineLoop } from "../../../src/units/shell/engine-loop.ts";
 import type { FindHost } from "../../../src/units/shell/ports.ts";
-import { startMigrations } from "../../../src/upgrade/shell/migrator.ts";
 import { FakePools } from "../../support/fake-pools.ts";
 import { FakeDisks } from "../../support/fake-volume-hosts.ts";
 import { serversNamed } from "../../support/servers.ts";

@@ -1,5 +1,5 @@
 /** Random faults that overlap, on a project whose route waits for its standby. */
-import { hasAnsweredWrites } from "../../../src/apps/services/core/fast-failover.ts";
+import { hasAnsweredWrites } from "../../../src/apps/rollout/controller/core/standby/fast-failover.ts";
 import { seededRandom } from "../../support/random.ts";
 import { Violation } from "../edits/events.ts";
 import { faultKinds, GatedProject } from "./gated.ts";

@@ -1,7 +1,8 @@
 /** A project whose route waits for its standby, with a client that posts all the time. It checks the two rules of FAILOVER.md. */
-import { hasAnsweredWrites } from "../../../src/apps/services/core/fast-failover.ts";
-import { leaseTimings } from "../../../src/apps/volumes/standby/core/lease.ts";
-import { newestOf } from "../../../src/apps/volumes/standby/core/pool.ts";
+
+import { leaseTimings } from "../../../src/apps/data/volumes/standby/core/lease.ts";
+import { newestOf } from "../../../src/apps/data/volumes/standby/core/pool.ts";
+import { hasAnsweredWrites } from "../../../src/apps/rollout/controller/core/standby/fast-failover.ts";
 import { Violation } from "../edits/events.ts";
 import type { Host } from "../edits/host.ts";
 import { Project } from "./project.ts";

@@ -1,11 +1,11 @@
 /** A project with a standby on the hosts of ../edits/world.ts. Its replicas write rows all the time, and every write checks the rules. */
 import { mkdirSync, writeFileSync } from "node:fs";
-import { readServiceFiles } from "../../../src/apps/formats/read.ts";
-import { nameOfMount, volumeId } from "../../../src/apps/spec/volumes.ts";
-import { standbyTimings } from "../../../src/apps/volumes/standby/core/plan.ts";
-import { pooledVolumes } from "../../../src/apps/volumes/standby/core/project.ts";
+import { standbyTimings } from "../../../src/apps/data/volumes/standby/core/plan.ts";
+import { pooledVolumes } from "../../../src/apps/data/volumes/standby/core/project.ts";
+import { readServiceFiles } from "../../../src/apps/spec/formats/read.ts";
+import { nameOfMount, volumeId } from "../../../src/apps/spec/model/volumes.ts";
 import { sleep } from "../../../src/base/sleep.ts";
-import { ServiceError } from "../../../src/records/core/service-error.ts";
+import { ServiceError } from "../../../src/cluster/records/core/service-error.ts";
 import { writeMetadata } from "../../../src/units/core/registry-writes.ts";
 import { drainingKey } from "../../../src/units/core/report.ts";
 import type { Files } from "../../support/fake-volume-hosts.ts";

@@ -1,5 +1,5 @@
 /** Random edits, commands and faults on a project with a standby. */
-import { isHealthy, replicasOf } from "../../../src/apps/services/core/observe.ts";
+import { isHealthy, replicasOf } from "../../../src/apps/rollout/controller/core/observe.ts";
 import { seededRandom } from "../../support/random.ts";
 import { Violation } from "../edits/events.ts";
 import { doPlannedWork } from "./planned.ts";

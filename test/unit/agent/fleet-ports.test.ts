@@ -8,14 +8,14 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { text } from "node:stream/consumers";
 import { type Test, test } from "tap";
+import { parseConfig } from "../../../src/agent/config/config.ts";
+import type { FleetPortConfig } from "../../../src/agent/config/fleet.ts";
 import { openFleetPorts } from "../../../src/agent/fleet-ports.ts";
-import { Access } from "../../../src/api/gateway/access.ts";
-import { MetricRegistry } from "../../../src/api/ops/metric-registry.ts";
 import { silent } from "../../../src/base/ports.ts";
-import { parseConfig } from "../../../src/config/config.ts";
-import type { FleetPortConfig } from "../../../src/config/fleet.ts";
 import { activatedSockets } from "../../../src/host/activation.ts";
 import { systemClock } from "../../../src/host/clock.ts";
+import { Access } from "../../../src/store/api/gateway/access.ts";
+import { MetricRegistry } from "../../../src/store/api/ops/metric-registry.ts";
 import { fleetApi } from "../../../src/units/api/plugin.ts";
 import { freePorts } from "../../support/ports.ts";
 

@@ -1,7 +1,7 @@
 /** The gateway in a whole agent: its flags, the agent's own names, answers of any size, the end of the server. */
 import { test } from "tap";
+import { parseConfig } from "../../../src/agent/config/config.ts";
 import { ConfigError } from "../../../src/base/config-error.ts";
-import { parseConfig } from "../../../src/config/config.ts";
 import { startCluster } from "../../support/agents.ts";
 import { GatewayStream, post } from "../../support/gateway-client.ts";
 

@@ -1,8 +1,8 @@
 /** Real agents reject a start while any of them is open. None of them runs units. */
 import { test } from "tap";
 import { silent } from "../../../src/base/ports.ts";
-import { RemoteKv } from "../../../src/client/remote-kv.ts";
 import { systemClock } from "../../../src/host/clock.ts";
+import { RemoteKv } from "../../../src/store/client/remote-kv.ts";
 import { freePorts, startCluster, type TestAgent, testAgent } from "../../support/agents.ts";
 import { testDirectory } from "../../support/test-directory.ts";
 import { until } from "../../support/until.ts";

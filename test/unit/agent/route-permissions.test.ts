@@ -3,7 +3,7 @@ import fastify, { type HTTPMethods } from "fastify";
 import { test } from "tap";
 import { guardHttp, needs } from "../../../src/agent/route-permissions.ts";
 import { routeGroups } from "../../../src/agent/routes.ts";
-import type { HttpKeys, HttpNeed } from "../../../src/api/http-guard.ts";
+import type { HttpKeys, HttpNeed } from "../../../src/store/api/http-guard.ts";
 import { agentApi } from "../../support/agent-api.ts";
 
 const networkPrefix = "/coreos.com/network";

@@ -2,8 +2,8 @@
 import Fastify from "fastify";
 import { test } from "tap";
 import { utf8 } from "../../../src/base/bytes.ts";
-import type { AgentStatus } from "../../../src/status/document.ts";
-import { KvError } from "../../../src/store/kv.ts";
+import type { AgentStatus } from "../../../src/cluster/status/document.ts";
+import { KvError } from "../../../src/store/state/kv.ts";
 import { agentApi } from "../../support/agent-api.ts";
 import { MemoryKv } from "../../support/memory-kv.ts";
 import { SampleNetwork } from "../cli/net/sample-network.ts";

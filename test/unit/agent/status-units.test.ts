@@ -1,6 +1,6 @@
 /** The units in the status. */
 import { test } from "tap";
-import { unitsStatus } from "../../../src/status/units.ts";
+import { unitsStatus } from "../../../src/cluster/status/units.ts";
 import { unitState } from "../../../src/ui/model/states.ts";
 
 async function statusOf(conditions, machineId, states) {

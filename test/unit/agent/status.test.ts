@@ -1,12 +1,12 @@
 /** What `agent status` reports of a cluster started with `agent run`: problems, hosts, warnings and the exit code of --check. */
 
 import { test } from "tap";
-import { parseConfig } from "../../../src/config/config.ts";
-import { openAddressesOf } from "../../../src/config/open-addresses.ts";
-import { StatusGatherer } from "../../../src/status/gatherer.ts";
-import { plainHosts } from "../../../src/status/plain-hosts.ts";
-import type { UnitsStatusSource } from "../../../src/status/units.ts";
-import { type KvClient, KvError } from "../../../src/store/kv.ts";
+import { parseConfig } from "../../../src/agent/config/config.ts";
+import { openAddressesOf } from "../../../src/agent/config/open-addresses.ts";
+import { StatusGatherer } from "../../../src/cluster/status/gatherer.ts";
+import { plainHosts } from "../../../src/cluster/status/plain-hosts.ts";
+import type { UnitsStatusSource } from "../../../src/cluster/status/units.ts";
+import { type KvClient, KvError } from "../../../src/store/state/kv.ts";
 import { readReport } from "../../../src/units/core/report.ts";
 import type { MachineView } from "../../../src/units/core/service.ts";
 import { freePorts, startCluster, testAgent } from "../../support/agents.ts";

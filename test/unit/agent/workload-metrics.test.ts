@@ -1,8 +1,8 @@
 /** The leader's metrics, from the real controller and engine. */
 import { test } from "tap";
-import { MetricRegistry } from "../../../src/api/ops/metric-registry.ts";
-import { workloadMetrics } from "../../../src/apps/services/metrics.ts";
+import { workloadMetrics } from "../../../src/apps/rollout/controller/metrics.ts";
 import { systemClock as clock } from "../../../src/host/clock.ts";
+import { MetricRegistry } from "../../../src/store/api/ops/metric-registry.ts";
 import { phaseOf } from "../../../src/units/core/census.ts";
 import { UnitStore } from "../../../src/units/shell/unit-store.ts";
 import { servicesWorld, spec } from "../../support/services-world.ts";

@@ -1,6 +1,6 @@
 import { test } from "tap";
-import { clientHttp } from "../../../src/api/client-http.ts";
 import { parseLimitedJson } from "../../../src/base/json.ts";
+import { clientHttp } from "../../../src/store/api/client-http.ts";
 
 const nested = (depth) => "[".repeat(depth) + "]".repeat(depth);
 

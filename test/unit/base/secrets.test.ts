@@ -1,8 +1,8 @@
 import { test } from "tap";
+import { parseConfig } from "../../../src/agent/config/config.ts";
+import { endpointsOf } from "../../../src/agent/config/proxy.ts";
 import { withoutSecrets, withoutUserInfo } from "../../../src/base/secrets.ts";
-import { parseConfig } from "../../../src/config/config.ts";
-import { endpointsOf } from "../../../src/config/proxy.ts";
-import { ServiceRegistry } from "../../../src/server/bootstrap/service-registry.ts";
+import { ServiceRegistry } from "../../../src/store/server/bootstrap/service-registry.ts";
 
 test("secrets of a command line, in every spelling", async (t) => {
   const flags = [

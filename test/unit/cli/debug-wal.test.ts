@@ -3,9 +3,9 @@ import fs from "node:fs";
 import { join } from "node:path";
 import { test } from "tap";
 import { Index, MemberId, Term } from "../../../src/base/ids.ts";
-import { Entries } from "../../../src/raft/entries.ts";
-import { encodeCommand, encodeRequest } from "../../../src/store/command.ts";
-import { batch, contents, entry, openWal, segmentPaths, snapshot } from "../storage/wal/support.ts";
+import { Entries } from "../../../src/store/raft/entries.ts";
+import { encodeCommand, encodeRequest } from "../../../src/store/state/command.ts";
+import { batch, contents, entry, openWal, segmentPaths, snapshot } from "../store/storage/wal/support.ts";
 import { call } from "./fake-terminal.ts";
 
 const put = encodeCommand(

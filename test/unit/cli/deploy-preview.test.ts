@@ -1,7 +1,7 @@
 import { test } from "tap";
-import { diffOf } from "../../../src/apps/spec/diff.ts";
+import { diffOf } from "../../../src/apps/spec/model/diff.ts";
 import { previewText } from "../../../src/cli/deploy/preview.ts";
-import { compose, quadlet, read } from "../apps/formats/files.ts";
+import { compose, quadlet, read } from "../apps/spec/formats/files.ts";
 
 test("a dry run hides the old and the new password", async (t) => {
   for (const files of [

@@ -5,9 +5,9 @@ import { test } from "tap";
 import { silent } from "../../../src/base/ports.ts";
 import { explain } from "../../../src/cli/compat/etcdctl/refusal.ts";
 import type { Terminal } from "../../../src/cli/terminal.ts";
-import { Connections } from "../../../src/client/connections.ts";
 import { systemClock } from "../../../src/host/clock.ts";
-import { KvError } from "../../../src/store/kv.ts";
+import { Connections } from "../../../src/store/client/connections.ts";
+import { KvError } from "../../../src/store/state/kv.ts";
 import { startCluster } from "../../support/agents.ts";
 import { call } from "./fake-terminal.ts";
 

@@ -1,7 +1,7 @@
 /** Deploys from a machine that differs from the hosts. */
 import { test } from "tap";
-import { parseMount } from "../../../src/apps/formats/mounts.ts";
-import { withSlashes } from "../../../src/apps/formats/text-files.ts";
+import { parseMount } from "../../../src/apps/spec/formats/mounts.ts";
+import { withSlashes } from "../../../src/apps/spec/formats/text-files.ts";
 import { platformFor } from "../../../src/cli/image/platform.ts";
 
 test("an arm64 machine builds for the cluster", async (t) => {

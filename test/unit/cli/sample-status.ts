@@ -1,5 +1,5 @@
 /** A status with something in every part. */
-import type { AgentStatus } from "../../../src/status/document.ts";
+import type { AgentStatus } from "../../../src/cluster/status/document.ts";
 
 export const sampleStatus: AgentStatus = {
   self: { name: "h1", memberId: "8e9e05c52164694d", role: "server", version: "0.1.0" },

@@ -1,10 +1,10 @@
 /** The status on one screen. */
 import { test } from "tap";
-import { survivalOf } from "../../../src/apps/projects/core/status.ts";
+import { survivalOf } from "../../../src/apps/deploy/projects/core/status.ts";
 import { hostNotes, screen } from "../../../src/cli/status/screen.ts";
 import { summary } from "../../../src/cli/status/summary.ts";
 import { table } from "../../../src/cli/table.ts";
-import { quorumStatus } from "../../../src/server/core/quorum.ts";
+import { quorumStatus } from "../../../src/store/server/core/quorum.ts";
 import { serversNamed } from "../../support/servers.ts";
 import { sampleStatus } from "./sample-status.ts";
 

@@ -3,8 +3,8 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "tap";
-import { verdictOf } from "../../../src/apps/services/core/verdict.ts";
-import { serviceLimits } from "../../../src/apps/spec/spec.ts";
+import { verdictOf } from "../../../src/apps/rollout/controller/core/views/verdict.ts";
+import { serviceLimits } from "../../../src/apps/spec/model/spec.ts";
 import { agentFront } from "../../../src/cli/agent-front.ts";
 import { type Reply, scripted } from "./scripted.ts";
 

@@ -3,8 +3,8 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { type Test, test } from "tap";
 import { findLogs } from "../../../src/cli/compat/journalctl/unit-log.ts";
 import { frontFor } from "../../../src/cli/fronts.ts";
-import type { EmbeddedDriver } from "../../../src/supervisor/host/driver.ts";
-import { TestHost } from "../supervisor/host/test-host.ts";
+import type { EmbeddedDriver } from "../../../src/units/supervisor/host/driver.ts";
+import { TestHost } from "../units/supervisor/host/test-host.ts";
 import { call, type Seen } from "./fake-terminal.ts";
 
 const units = {

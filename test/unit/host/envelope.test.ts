@@ -1,8 +1,8 @@
 /** The two stored forms of an envelope. The fixed ciphertexts were made by the code that wrote them into existing clusters. */
 import { test } from "tap";
-import { decrypt, encrypt } from "../../../src/apps/secrets/shell/cipher.ts";
+import { decrypt, encrypt } from "../../../src/apps/replicas/secrets/shell/cipher.ts";
+import { seal, unseal } from "../../../src/cluster/trust/host/ca.ts";
 import { openEnvelope, sealEnvelope } from "../../../src/host/envelope.ts";
-import { seal, unseal } from "../../../src/trust/host/ca.ts";
 
 const value = Buffer.from("hunter2");
 const key = Buffer.alloc(32, 7);

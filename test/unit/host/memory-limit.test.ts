@@ -1,6 +1,6 @@
 import { execFileSync } from "node:child_process";
 import { test } from "tap";
-import { size } from "../../../src/config/values.ts";
+import { size } from "../../../src/agent/config/values.ts";
 import { cgroupLimit, memoryShares } from "../../../src/host/memory-limit.ts";
 
 const mib = 2 ** 20;

@@ -1,5 +1,5 @@
 import { test } from "tap";
-import { connectionsMax } from "../../../src/config/limits.ts";
+import { connectionsMax } from "../../../src/agent/config/limits.ts";
 import { openFilesMax, ownOpenFilesMax } from "../../../src/host/open-files.ts";
 
 const text = (soft: string): string =>

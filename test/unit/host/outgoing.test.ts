@@ -3,12 +3,12 @@ import { once } from "node:events";
 import { copyFileSync, readFileSync } from "node:fs";
 import { connect, createServer } from "node:net";
 import { test } from "tap";
-import { post } from "../../../src/apps/alerts/shell/post.ts";
-import { send } from "../../../src/apps/certificates/shell/acme-http.ts";
+import { post } from "../../../src/apps/monitoring/alerts/shell/post.ts";
+import { send } from "../../../src/apps/traffic/certificates/shell/acme-http.ts";
 import { connectToAny, firstRequest } from "../../../src/host/outgoing/connect.ts";
 import { HttpClient, readBody } from "../../../src/host/outgoing/http-client.ts";
 import { authority, loopback } from "../../support/certificates.ts";
-import { directoryWith, listen } from "../apps/images/mock-registry.ts";
+import { directoryWith, listen } from "../apps/replicas/images/mock-registry.ts";
 
 const signal = new AbortController().signal;
 const echo = ({ url, headers }, response) => response.end(JSON.stringify({ url, ...headers }));

@@ -3,8 +3,8 @@
  * a member starts wherever etcd did, they are replaced here by the value that etcd would use, or by the nearest supported one.
  */
 
+import { type FlagName, flagTable, longDurations, read } from "../../../agent/config/flags.ts";
 import { durationOf } from "../../../base/duration.ts";
-import { type FlagName, flagTable, longDurations, read } from "../../../config/flags.ts";
 import { failure } from "../../errors.ts";
 
 /** The flags of `etcd` by name, as text. */

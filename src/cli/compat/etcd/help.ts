@@ -1,6 +1,7 @@
 /** What `etcd --help` and `etcd --version` print. */
-import { serverVersion } from "../../../api/ops/version.ts";
+
 import { agentVersion } from "../../../base/version.ts";
+import { serverVersion } from "../../../store/api/ops/version.ts";
 import { flagsHelp } from "../flag-help.ts";
 import { flagGroups } from "./flag-table.ts";
 

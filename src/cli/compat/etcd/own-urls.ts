@@ -3,9 +3,9 @@
  * same if the name leads to the address; what the cluster calls it counts, since its id comes from there.
  */
 
-import type { RunFlags } from "../../../config/flags.ts";
-import { type NameService, namesOf, placesOf } from "../../../server/bootstrap/dns.ts";
-import { parseInitialCluster } from "../../../server/initial-cluster.ts";
+import type { RunFlags } from "../../../agent/config/flags.ts";
+import { type NameService, namesOf, placesOf } from "../../../store/server/bootstrap/dns.ts";
+import { parseInitialCluster } from "../../../store/server/initial-cluster.ts";
 
 const flag = "initial-advertise-peer-urls";
 

@@ -1,10 +1,10 @@
 /** Runs the agent for the program `etcd`, and ends as that does. */
 import { stat } from "node:fs/promises";
+import { parseConfig } from "../../../agent/config/config.ts";
+import type { RunFlags } from "../../../agent/config/flags.ts";
 import { type Remark, runAgent } from "../../../agent/run-agent.ts";
-import { parseConfig } from "../../../config/config.ts";
-import type { RunFlags } from "../../../config/flags.ts";
-import { storedPeerUrls } from "../../../server/membership/later-start.ts";
-import { inspect } from "../../../storage/data-dir/data-directory.ts";
+import { storedPeerUrls } from "../../../store/server/membership/later-start.ts";
+import { inspect } from "../../../store/storage/data-dir/data-directory.ts";
 import { dieBy } from "./die-by.ts";
 import { heedNames } from "./own-urls.ts";
 

@@ -3,8 +3,8 @@
  * refuses, and what is called otherwise.
  */
 
+import type { FlagName, RunFlags } from "../../../agent/config/flags.ts";
 import type { Remark } from "../../../agent/run-agent.ts";
-import type { FlagName, RunFlags } from "../../../config/flags.ts";
 import { primaryAddress } from "../../../host/primary-address.ts";
 import { failure } from "../../errors.ts";
 import { truthOf } from "../etcdctl/flags.ts";

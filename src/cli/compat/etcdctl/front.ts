@@ -3,7 +3,7 @@
  * a row in a table (commands.ts) and a handler that is loaded when it runs.
  */
 import { AgentError } from "../../../base/errors.ts";
-import { KvError } from "../../../store/errors.ts";
+import { KvError } from "../../../store/state/errors.ts";
 import type { Front, Terminal } from "../../terminal.ts";
 import { type Command, flagsOf, type Group } from "./command.ts";
 import { rootCommand } from "./commands.ts";

@@ -1,8 +1,8 @@
 /** A refusal of the store, or its silence, in the words of etcd's client library. */
 import { messageOf } from "../../../base/errors.ts";
-import { KvError } from "../../../store/errors.ts";
-import { grpcCodeName } from "../../../store/wire/grpc-code.ts";
-import { behindAdvice, serverBehind, statusOfKvError } from "../../../store/wire/status.ts";
+import { KvError } from "../../../store/state/errors.ts";
+import { grpcCodeName } from "../../../store/state/wire/grpc-code.ts";
+import { behindAdvice, serverBehind, statusOfKvError } from "../../../store/state/wire/status.ts";
 import type { Terminal } from "../../terminal.ts";
 import { CtlError, exitCode } from "./exit.ts";
 

@@ -3,12 +3,12 @@
 import { withHost } from "../../../base/address-text.ts";
 import { AgentError, messageOf } from "../../../base/errors.ts";
 import { silent } from "../../../base/ports.ts";
-import { parseEndpoint } from "../../../client/endpoint.ts";
-import { RemoteKv } from "../../../client/remote-kv.ts";
 import { systemClock } from "../../../host/clock.ts";
 import { clientTlsOptions, TlsFileError } from "../../../host/tls/client-tls.ts";
-import type { AdminRequest, AdminResponse, AdminRpc } from "../../../store/admin.ts";
-import type { CallOptions } from "../../../store/kv.ts";
+import { parseEndpoint } from "../../../store/client/endpoint.ts";
+import { RemoteKv } from "../../../store/client/remote-kv.ts";
+import type { AdminRequest, AdminResponse, AdminRpc } from "../../../store/state/admin.ts";
+import type { CallOptions } from "../../../store/state/kv.ts";
 import { type CommandTls, commandTls } from "../../context/client-tls.ts";
 import { readCredentials } from "../../context/credentials-file.ts";
 import type { Call } from "./command.ts";

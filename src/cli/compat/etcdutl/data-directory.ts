@@ -1,10 +1,10 @@
 /** `etcdutl defrag`, `hashkv` and `migrate`: on the data directory of a member that does not run. */
 import { stat } from "node:fs/promises";
-import { hashStored, historyOf } from "../../../server/offline/hash-kv.ts";
-import { withMemberFiles } from "../../../server/offline/member-files.ts";
-import { SnapshotFile } from "../../../server/restore/snapshot-file.ts";
-import { inspect } from "../../../storage/data-dir/data-directory.ts";
-import type { KvDigest } from "../../../store/hash-kv.ts";
+import { hashStored, historyOf } from "../../../store/server/offline/hash-kv.ts";
+import { withMemberFiles } from "../../../store/server/offline/member-files.ts";
+import { SnapshotFile } from "../../../store/server/restore/snapshot-file.ts";
+import type { KvDigest } from "../../../store/state/hash-kv.ts";
+import { inspect } from "../../../store/storage/data-dir/data-directory.ts";
 import type { Handler } from "../etcdctl/command.ts";
 import { badArguments, CtlError, exitCode } from "../etcdctl/exit.ts";
 import { showLine } from "../etcdctl/print/line.ts";

@@ -1,7 +1,7 @@
 /** The front `etcdutl`: the commands of that program, with its flags, forms of output and exit codes, on our files. */
 import { AgentError } from "../../../base/errors.ts";
-import { KvError } from "../../../store/errors.ts";
-import { statusOfKvError } from "../../../store/wire/status.ts";
+import { KvError } from "../../../store/state/errors.ts";
+import { statusOfKvError } from "../../../store/state/wire/status.ts";
 import type { Front, Terminal } from "../../terminal.ts";
 import { type Command, flagsOf } from "../etcdctl/command.ts";
 import { CtlError, exitCode } from "../etcdctl/exit.ts";

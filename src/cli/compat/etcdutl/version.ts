@@ -1,5 +1,5 @@
 /** `etcdutl version`: of etcd, as whom this program speaks. */
-import { serverVersion } from "../../../api/ops/version.ts";
+import { serverVersion } from "../../../store/api/ops/version.ts";
 import type { Handler } from "../etcdctl/command.ts";
 
 export const handleVersion: Handler = async ({ terminal }) => {

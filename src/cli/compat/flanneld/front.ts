@@ -32,7 +32,7 @@ async function obey(words: readonly string[], terminal: Terminal): Promise<numbe
   for (const error of settings.invalid)
     remarks.push({ message: "ignoring an invalid environment variable", fields: { error } });
   const [{ parseConfig }, { networkAlone }, { runAgent }] = await Promise.all([
-    import("../../../config/config.ts"),
+    import("../../../agent/config/config.ts"),
     import("../../../agent/standalone-network.ts"),
     import("../../../agent/run-agent.ts"),
   ]);

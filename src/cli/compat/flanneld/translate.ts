@@ -1,8 +1,8 @@
 /** Flags of `flanneld` -> flags of `agent run`, with flannel's defaults where ours are others. */
 import { dirname, resolve } from "node:path";
+import type { RunFlags } from "../../../agent/config/flags.ts";
 import type { Remark } from "../../../agent/run-agent.ts";
 import type { AloneOptions } from "../../../agent/standalone-network.ts";
-import type { RunFlags } from "../../../config/flags.ts";
 import { failure } from "../../errors.ts";
 import { flanneldFlags } from "./flag-table.ts";
 

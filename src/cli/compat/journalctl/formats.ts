@@ -4,7 +4,7 @@ import { hostname } from "node:os";
 import { stripVTControlCharacters } from "node:util";
 import { localTimeText } from "../../../base/duration.ts";
 import { printable } from "../../../base/printable.ts";
-import type { LogLine } from "../../../supervisor/host/log-frame.ts";
+import type { LogLine } from "../../../units/supervisor/host/log-frame.ts";
 import type { UnitLog } from "./unit-log.ts";
 
 export type Format = (line: LogLine, log: UnitLog) => string;

@@ -1,8 +1,8 @@
 /** The front `journalctl` for hosts whose units the agent runs itself: what they have said, from the files of their supervisor. */
 import { setTimeout as sleep } from "node:timers/promises";
 import type { ParseArgsOptionsConfig } from "node:util";
-import { parseTimeSpan } from "../../../supervisor/core/directives/time-span.ts";
-import type { LogLine } from "../../../supervisor/host/log-frame.ts";
+import { parseTimeSpan } from "../../../units/supervisor/core/directives/time-span.ts";
+import type { LogLine } from "../../../units/supervisor/host/log-frame.ts";
 import { CliError, usageError } from "../../errors.ts";
 import type { Front, Terminal } from "../../terminal.ts";
 import { parseOptions } from "../systemctl/flags.ts";

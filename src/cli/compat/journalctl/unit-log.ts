@@ -1,13 +1,13 @@
-/** The log of one unit as its supervisor keeps it: the present file and the one before (supervisor/host/log-keeper.ts). No agent is needed. */
+/** The log of one unit as its supervisor keeps it: the present file and the one before (units/supervisor/host/log-keeper.ts). No agent is needed. */
 import { open, readdir, readFile, stat } from "node:fs/promises";
 import { basename, join } from "node:path";
 import { errnoOf, messageOf } from "../../../base/errors.ts";
 import { silent } from "../../../base/ports.ts";
-import { loadUnit } from "../../../supervisor/core/directives/load-unit.ts";
-import { type LogLine, logLines, wholeFrameBytes } from "../../../supervisor/host/log-frame.ts";
-import { readSpecifierHost } from "../../../supervisor/host/specifier-host.ts";
-import { UnitDirectory } from "../../../supervisor/host/unit-directory.ts";
 import { globMatches } from "../../../units/core/glob.ts";
+import { loadUnit } from "../../../units/supervisor/core/directives/load-unit.ts";
+import { type LogLine, logLines, wholeFrameBytes } from "../../../units/supervisor/host/log-frame.ts";
+import { readSpecifierHost } from "../../../units/supervisor/host/specifier-host.ts";
+import { UnitDirectory } from "../../../units/supervisor/host/unit-directory.ts";
 import { failure } from "../../errors.ts";
 import type { Terminal } from "../../terminal.ts";
 import { logDirectoryOf, runDirectories } from "../systemctl/supervisors.ts";

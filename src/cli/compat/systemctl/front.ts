@@ -2,8 +2,9 @@
  * The front `systemctl` for hosts whose units the agent runs itself: the commands that people, scripts and fleetctl use, with systemctl's
  * texts and exit codes. It speaks with the supervisor on this host and asks no cluster; what fleet wants of a unit stays as it is.
  */
-import type { ControlVerb, UnitFacts } from "../../../supervisor/host/unit-facts.ts";
+
 import { globMatches } from "../../../units/core/glob.ts";
+import type { ControlVerb, UnitFacts } from "../../../units/supervisor/host/unit-facts.ts";
 import { CliError, failure, usageError } from "../../errors.ts";
 import type { Front, Terminal } from "../../terminal.ts";
 import { lastLines } from "../journalctl/front.ts";

@@ -1,5 +1,5 @@
 /** The tables of `systemctl list-units` and `list-timers`. */
-import type { UnitFacts } from "../../../supervisor/host/unit-facts.ts";
+import type { UnitFacts } from "../../../units/supervisor/host/unit-facts.ts";
 import type { Terminal } from "../../terminal.ts";
 import { listOf, type SystemctlFlags } from "./flags.ts";
 import { timestamp } from "./status.ts";

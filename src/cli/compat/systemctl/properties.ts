@@ -1,5 +1,5 @@
 /** `systemctl show`: the properties that scripts ask for, as systemd names and spells them. */
-import type { UnitFacts } from "../../../supervisor/host/unit-facts.ts";
+import type { UnitFacts } from "../../../units/supervisor/host/unit-facts.ts";
 import { timestamp } from "./status.ts";
 
 /** Of a unit that does not exist, too, as systemctl has it. */

@@ -2,11 +2,11 @@
 
 import { readFile } from "node:fs/promises";
 import { localTimeText } from "../../../base/duration.ts";
-import { exitCodeName } from "../../../supervisor/core/directives/exit-status.ts";
-import { signalName } from "../../../supervisor/core/directives/signals.ts";
-import { formatTimeSpan } from "../../../supervisor/core/directives/time-span.ts";
-import type { ProcessEnd } from "../../../supervisor/core/service/process-end.ts";
-import type { ServiceFacts, TimerFacts, UnitFacts } from "../../../supervisor/host/unit-facts.ts";
+import { exitCodeName } from "../../../units/supervisor/core/directives/exit-status.ts";
+import { signalName } from "../../../units/supervisor/core/directives/signals.ts";
+import { formatTimeSpan } from "../../../units/supervisor/core/directives/time-span.ts";
+import type { ProcessEnd } from "../../../units/supervisor/core/service/process-end.ts";
+import type { ServiceFacts, TimerFacts, UnitFacts } from "../../../units/supervisor/host/unit-facts.ts";
 
 /** Thu 2026-12-17 21:46:43 UTC */
 export function timestamp(wallMs: number): string {

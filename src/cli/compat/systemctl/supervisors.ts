@@ -1,11 +1,11 @@
 /** Finds the agents whose supervisors run units on this host: systemctl and journalctl ask them without an address. */
 import { readdir, readFile } from "node:fs/promises";
 import { join, resolve } from "node:path";
-import { askSupervisor } from "../../../supervisor/host/control-socket.ts";
-import type { ControlAnswer, ControlRequest } from "../../../supervisor/host/unit-facts.ts";
+import { askSupervisor } from "../../../units/supervisor/host/control-socket.ts";
+import type { ControlAnswer, ControlRequest } from "../../../units/supervisor/host/unit-facts.ts";
 import type { Terminal } from "../../terminal.ts";
 
-/** Their run directories (supervisor/host/run-directory.ts): those below /run, and the one in the data directory. */
+/** Their run directories (units/supervisor/host/run-directory.ts): those below /run, and the one in the data directory. */
 export async function runDirectories(environment: Terminal["environment"]): Promise<string[]> {
   const shared = environment.ARGOSY_RUN ?? "/run/argosy";
   const names = await readdir(shared).catch(() => []);

@@ -133,7 +133,7 @@ export function ingressRules(all: readonly Ingress[]): Rule[] {
 /**
  * They follow the rule for established connections, because masquerading can choose the tunnel's port for a container's connection.
  * Networks can share a port, so all senders are accepted before anything is dropped. What a container sends to another host's port
- * leaves with this host's address; apps/isolation drops that.
+ * leaves with this host's address; apps/traffic/isolation drops that.
  */
 function vxlanRules(all: readonly Ingress[]): Rule[] {
   const fromHosts: Rule[] = [];

@@ -1,7 +1,7 @@
-/** The table of the service balancer. apps/balancer fills it, and it is removed with the overlay. */
+/** The table of the service balancer. apps/traffic/balancer fills it, and it is removed with the overlay. */
 export const serviceTable = { family: "ip", name: "argosy-services" } as const;
 
-/** The table that isolates replicas (apps/isolation/DESIGN.md). */
+/** The table that isolates replicas (apps/traffic/isolation/DESIGN.md). */
 export const isolationTable = { family: "inet", name: "argosy-isolation" } as const;
 
 /** The table that cuts off the database members on a faulty host (docs/internals/host-state.md). */

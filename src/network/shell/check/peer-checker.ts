@@ -1,8 +1,8 @@
 /** Answers `POST /argosy/v1/network/check`: probes the peers that are named, all at once, and judges what was found. */
 import { setImmediate as nextTurn } from "node:timers/promises";
-import { AgentApiError } from "../../../api/argosy-errors.ts";
 import type { Clock, Random } from "../../../base/ports.ts";
 import { problemText } from "../../../base/problem.ts";
+import { AgentApiError } from "../../../host/routes/argosy-errors.ts";
 import { noSubnet, type PeerCheck } from "../../api/network.ts";
 import { type CheckRequest, invalid } from "../../api/network-request.ts";
 import { checkTerms, subnetAddress } from "../../core/check/terms.ts";

@@ -6,9 +6,9 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import tap, { type Test, test } from "tap";
 import { instructionBytes, launcherFile, systemCallNumber } from "../../../../src/host/launcher/launcher.ts";
-import { type Launch, launchProgram } from "../../../../src/supervisor/host/launch.ts";
-import { type LaunchFact, readFacts } from "../../../../src/supervisor/host/launch-record.ts";
-import { logLines } from "../../../../src/supervisor/host/log-frame.ts";
+import { type Launch, launchProgram } from "../../../../src/units/supervisor/host/launch.ts";
+import { type LaunchFact, readFacts } from "../../../../src/units/supervisor/host/launch-record.ts";
+import { logLines } from "../../../../src/units/supervisor/host/log-frame.ts";
 
 const root = process.getuid?.() === 0;
 /** Runs programs of the other machine, where it is installed. */

@@ -1,8 +1,8 @@
 import { readFileSync, renameSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "tap";
+import { parseConfig } from "../../../../src/agent/config/config.ts";
 import type { Logger } from "../../../../src/base/ports.ts";
-import { parseConfig } from "../../../../src/config/config.ts";
 import { FreshFiles } from "../../../../src/host/tls/fresh-files.ts";
 import { portFiles } from "../../../../src/host/tls/port-files.ts";
 import { authority, early, expired } from "../../../support/certificates.ts";

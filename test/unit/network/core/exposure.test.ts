@@ -1,5 +1,7 @@
 /** When an overlay counts as exposed, and what `agent init`, a join and the status make of that. */
 import { test } from "tap";
+import { withChosenEncryption } from "../../../../src/cli/setup/procedures/core/overlay-encryption.ts";
+import { assertPrivateOrEncrypted } from "../../../../src/cluster/trust/core/join.ts";
 import { underlayMtu } from "../../../../src/network/core/backends/underlay.ts";
 import { parseNetworkConfig } from "../../../../src/network/core/config.ts";
 import {
@@ -7,8 +9,6 @@ import {
   plainOverlayProblem,
   privateAddressBeside,
 } from "../../../../src/network/core/exposure.ts";
-import { withChosenEncryption } from "../../../../src/setup/core/overlay-encryption.ts";
-import { assertPrivateOrEncrypted } from "../../../../src/trust/core/join.ts";
 
 const config = (backend: object, more = {}) => JSON.stringify({ Network: "10.200.0.0/16", backend, ...more });
 const vxlan = config({ Type: "vxlan" });

@@ -1,8 +1,8 @@
 /** An encrypted network on kernels in memory: failing closed, rotating keys and leaving. */
 import { createHash } from "node:crypto";
 import { type Test, test } from "tap";
+import { parseFirewall } from "../../../../src/agent/config/firewall.ts";
 import { silent } from "../../../../src/base/ports.ts";
-import { parseFirewall } from "../../../../src/config/firewall.ts";
 import { systemClock } from "../../../../src/host/clock.ts";
 import { isWithin } from "../../../../src/network/core/address.ts";
 import { Claims } from "../../../../src/network/core/claims.ts";

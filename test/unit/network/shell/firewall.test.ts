@@ -1,8 +1,8 @@
 /** The loop that keeps the firewall, beside a firewall that is damaged, refuses, or is somebody else's, too. */
 
 import { test } from "tap";
+import { parseFirewall } from "../../../../src/agent/config/firewall.ts";
 import { silent } from "../../../../src/base/ports.ts";
-import { parseFirewall } from "../../../../src/config/firewall.ts";
 import type { FirewallPort, FirewallVerdict } from "../../../../src/network/core/firewall/port.ts";
 import type { Ruleset } from "../../../../src/network/core/firewall/rules.ts";
 import { Firewall } from "../../../../src/network/shell/firewall.ts";

@@ -1,7 +1,7 @@
 /** The sources that a secured cluster's firewall accepts, on kernels in memory. */
 import { test } from "tap";
+import { parseFirewall } from "../../../../src/agent/config/firewall.ts";
 import { silent } from "../../../../src/base/ports.ts";
-import { parseFirewall } from "../../../../src/config/firewall.ts";
 import { systemClock } from "../../../../src/host/clock.ts";
 import { isWithin } from "../../../../src/network/core/address.ts";
 import { ingressGate, rulesAt } from "../../../../src/network/core/firewall/gate.ts";

@@ -2,7 +2,7 @@
 
 import fc from "fast-check";
 import { test } from "tap";
-import { readSpec } from "../../../../src/apps/spec/spec.ts";
+import { readSpec } from "../../../../src/apps/spec/model/spec.ts";
 import { localTimeText } from "../../../../src/base/duration.ts";
 import { binarySizeText } from "../../../../src/base/size-text.ts";
 import { keyOfLink, linkToKey } from "../../../../src/ui/cluster.ts";

@@ -1,6 +1,6 @@
 import fastify from "fastify";
 import { test } from "tap";
-import { serveRoutes } from "../../../../src/api/serve-routes.ts";
+import { serveRoutes } from "../../../../src/host/routes/serve-routes.ts";
 import { machineRoutes } from "../../../../src/units/api/routes.ts";
 import type { HostsService } from "../../../../src/units/core/service.ts";
 

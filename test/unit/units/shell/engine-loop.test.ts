@@ -2,7 +2,7 @@
 import { type Test, test } from "tap";
 import { utf8 } from "../../../../src/base/bytes.ts";
 import { type Logger, silent } from "../../../../src/base/ports.ts";
-import { AlarmAction, AlarmRequest, AlarmType } from "../../../../src/store/wire/admin-messages.ts";
+import { AlarmAction, AlarmRequest, AlarmType } from "../../../../src/store/state/wire/admin-messages.ts";
 import { registryKeys } from "../../../../src/units/core/registry.ts";
 import { claimEngine, writeDecisions, writeUnit } from "../../../../src/units/core/registry-writes.ts";
 import { otherTtlAdvice, type ReportAnswer } from "../../../../src/units/core/report.ts";

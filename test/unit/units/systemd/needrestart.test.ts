@@ -2,8 +2,8 @@
 import { execFileSync } from "node:child_process";
 import { existsSync } from "node:fs";
 import { test } from "tap";
+import { watchdogUnit } from "../../../../src/agent/upgrade/core/watchdog.ts";
 import { needrestartConfig } from "../../../../src/units/systemd/needrestart.ts";
-import { watchdogUnit } from "../../../../src/upgrade/core/watchdog.ts";
 
 const script = `use strict; use warnings FATAL => "all";
 my %nrconf = (override_rc => { qr(^dbus) => 0 });

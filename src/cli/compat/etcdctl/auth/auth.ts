@@ -1,5 +1,5 @@
 /** `etcdctl auth enable | disable | status`. */
-import { KvError } from "../../../../store/errors.ts";
+import { KvError } from "../../../../store/state/errors.ts";
 import type { Call, Handler } from "../command.ts";
 import { badArguments } from "../exit.ts";
 import { show } from "../print/show.ts";

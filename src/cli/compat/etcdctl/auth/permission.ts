@@ -1,6 +1,6 @@
 /** `etcdctl role grant-permission | revoke-permission`. */
 import { emptyBytes, prefixEnd } from "../../../../base/bytes.ts";
-import { PermissionType } from "../../../../store/wire/admin-messages.ts";
+import { PermissionType } from "../../../../store/state/wire/admin-messages.ts";
 import type { Handler } from "../command.ts";
 import { badArguments } from "../exit.ts";
 import type { Given } from "../given.ts";

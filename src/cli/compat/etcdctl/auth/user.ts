@@ -1,7 +1,7 @@
 /** The `etcdctl user` commands. */
 
 import { escaping } from "../../../../base/printable.ts";
-import type { AdminRequest, AdminRpc } from "../../../../store/admin.ts";
+import type { AdminRequest, AdminRpc } from "../../../../store/state/admin.ts";
 import type { Call, Handler } from "../command.ts";
 import { badArguments } from "../exit.ts";
 import { Lines } from "../input.ts";

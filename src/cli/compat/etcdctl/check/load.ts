@@ -2,7 +2,7 @@
 import { randomBytes } from "node:crypto";
 import { performance } from "node:perf_hooks";
 import { prefixEnd } from "../../../../base/bytes.ts";
-import { KvError } from "../../../../store/errors.ts";
+import { KvError } from "../../../../store/state/errors.ts";
 import type { Call } from "../command.ts";
 import { CtlError, exitCode } from "../exit.ts";
 import { refusalOf } from "../refusal.ts";

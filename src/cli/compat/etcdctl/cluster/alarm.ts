@@ -1,5 +1,5 @@
 /** `etcdctl alarm list | disarm`. */
-import { AlarmAction, type AlarmMember, AlarmType } from "../../../../store/wire/admin-messages.ts";
+import { AlarmAction, type AlarmMember, AlarmType } from "../../../../store/state/wire/admin-messages.ts";
 import type { Handler } from "../command.ts";
 import { badArguments } from "../exit.ts";
 import { show } from "../print/show.ts";

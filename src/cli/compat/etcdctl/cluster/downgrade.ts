@@ -1,5 +1,5 @@
 /** `etcdctl downgrade validate | enable | cancel`. */
-import { DowngradeAction } from "../../../../store/wire/admin-messages.ts";
+import { DowngradeAction } from "../../../../store/state/wire/admin-messages.ts";
 import type { Call, Handler } from "../command.ts";
 import { badArguments } from "../exit.ts";
 import { show } from "../print/show.ts";

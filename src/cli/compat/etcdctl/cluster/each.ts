@@ -1,5 +1,5 @@
 /** Commands that ask every server by itself. */
-import { KvError } from "../../../../store/errors.ts";
+import { KvError } from "../../../../store/state/errors.ts";
 import type { Call, Handler } from "../command.ts";
 import { badArguments, CtlError, exitCode, Told } from "../exit.ts";
 import { show } from "../print/show.ts";

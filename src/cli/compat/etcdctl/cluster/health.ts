@@ -4,8 +4,8 @@
  */
 import { performance } from "node:perf_hooks";
 import { durationText } from "../../../../base/duration.ts";
-import { KvError } from "../../../../store/errors.ts";
-import { AlarmAction, AlarmType } from "../../../../store/wire/admin-messages.ts";
+import { KvError } from "../../../../store/state/errors.ts";
+import { AlarmAction, AlarmType } from "../../../../store/state/wire/admin-messages.ts";
 import type { Call, Handler } from "../command.ts";
 import { CtlError, exitCode } from "../exit.ts";
 import type { EndpointHealth } from "../print/answers.ts";

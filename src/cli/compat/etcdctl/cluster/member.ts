@@ -1,6 +1,6 @@
 /** The `etcdctl member` commands. */
-import type { AdminRequest } from "../../../../store/admin.ts";
-import type { MemberAddResponse } from "../../../../store/wire/admin-messages.ts";
+import type { AdminRequest } from "../../../../store/state/admin.ts";
+import type { MemberAddResponse } from "../../../../store/state/wire/admin-messages.ts";
 import type { Call, Handler } from "../command.ts";
 import { badArguments, CtlError, exitCode } from "../exit.ts";
 import type { Given } from "../given.ts";

@@ -1,8 +1,8 @@
 /** `etcdctl elect`. */
-import { enter, untilFirst } from "../../../../api/v3/concurrency/line.ts";
-import { observe } from "../../../../api/v3/concurrency/observe.ts";
-import { KvError } from "../../../../store/errors.ts";
-import { RangeResponse } from "../../../../store/wire/messages.ts";
+import { enter, untilFirst } from "../../../../store/api/v3/concurrency/line.ts";
+import { observe } from "../../../../store/api/v3/concurrency/observe.ts";
+import { KvError } from "../../../../store/state/errors.ts";
+import { RangeResponse } from "../../../../store/state/wire/messages.ts";
 import type { Call, Handler } from "../command.ts";
 import { badArguments, CtlError, exitCode } from "../exit.ts";
 import { show } from "../print/show.ts";

@@ -1,5 +1,5 @@
 /** `etcdctl lock`. */
-import { enter, untilFirst } from "../../../../api/v3/concurrency/line.ts";
+import { enter, untilFirst } from "../../../../store/api/v3/concurrency/line.ts";
 import type { Call, Handler } from "../command.ts";
 import { badArguments, CtlError, exitCode } from "../exit.ts";
 import { show } from "../print/show.ts";

@@ -2,7 +2,7 @@
  * A lease that is kept alive for as long as something is done, and given back at its end: what locks and leaders hold on to. SIGINT and SIGTERM
  * end the session in good order, so that who waits need not wait for the lease to run out.
  */
-import { KvError } from "../../../../store/errors.ts";
+import { KvError } from "../../../../store/state/errors.ts";
 import { CtlError, exitCode } from "../exit.ts";
 import { renewals } from "../lease/renewals.ts";
 import type { Servers } from "../servers.ts";

@@ -1,13 +1,13 @@
 /** From words and flags to requests; `txn` reads its lines with these, too. */
 import { prefixEnd } from "../../../../base/bytes.ts";
-import type { Init } from "../../../../store/kv.ts";
+import type { Init } from "../../../../store/state/kv.ts";
 import {
   type DeleteRangeRequest,
   type PutRequest,
   type RangeRequest,
   SortOrder,
   SortTarget,
-} from "../../../../store/wire/messages.ts";
+} from "../../../../store/state/wire/messages.ts";
 import { badArguments, CtlError, exitCode } from "../exit.ts";
 import type { Given } from "../given.ts";
 import { parseHex } from "../ids.ts";

@@ -2,13 +2,13 @@
  * The lines of `txn`: conditions such as `mod("k") > "0"`, requests such as `put k "two words"`. What stands in double quotes is read as Go
  * reads it (`\n`, `\x00`, `\u00e9`), in single ones as it stands.
  */
-import type { Init } from "../../../../store/kv.ts";
+import type { Init } from "../../../../store/state/kv.ts";
 import {
   type Compare,
   CompareResult,
   CompareTarget,
   type RequestOp,
-} from "../../../../store/wire/messages.ts";
+} from "../../../../store/state/wire/messages.ts";
 import { flagsOf } from "../command.ts";
 import { badArguments, CtlError, exitCode } from "../exit.ts";
 import { FlagError, helpFlag, parseFlags, safeNumber } from "../flags.ts";

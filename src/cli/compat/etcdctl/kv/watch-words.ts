@@ -1,7 +1,7 @@
 /** What `watch` is to look at, and which program to run: from the words and from ETCDCTL_WATCH_KEY and ETCDCTL_WATCH_RANGE_END. */
 import { prefixEnd } from "../../../../base/bytes.ts";
-import type { Init } from "../../../../store/kv.ts";
-import type { WatchCreateRequest } from "../../../../store/wire/messages.ts";
+import type { Init } from "../../../../store/state/kv.ts";
+import type { WatchCreateRequest } from "../../../../store/state/wire/messages.ts";
 import { badArguments } from "../exit.ts";
 import type { Given } from "../given.ts";
 import { bytesOf } from "../words.ts";

@@ -1,8 +1,8 @@
 /** `etcdctl watch`: one watch until it is stopped, or one for each line of standard input with -i. */
-import { watchResponses } from "../../../../api/v3/concurrency/watched.ts";
-import { KvError } from "../../../../store/errors.ts";
-import type { WatchStream } from "../../../../store/kv.ts";
-import { EventType, type WatchResponse } from "../../../../store/wire/messages.ts";
+import { watchResponses } from "../../../../store/api/v3/concurrency/watched.ts";
+import { KvError } from "../../../../store/state/errors.ts";
+import type { WatchStream } from "../../../../store/state/kv.ts";
+import { EventType, type WatchResponse } from "../../../../store/state/wire/messages.ts";
 import type { Call, Handler } from "../command.ts";
 import { badArguments, CtlError, exitCode, Told } from "../exit.ts";
 import type { Flag } from "../flags.ts";

@@ -1,5 +1,5 @@
 /** The `etcdctl lease` commands. */
-import { KvError } from "../../../../store/errors.ts";
+import { KvError } from "../../../../store/state/errors.ts";
 import type { Call, Handler } from "../command.ts";
 import { badArguments, CtlError, exitCode } from "../exit.ts";
 import { parseProblem, safeNumber } from "../flags.ts";

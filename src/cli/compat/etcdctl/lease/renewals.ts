@@ -1,8 +1,8 @@
 /** Keeps a lease alive across outages of the servers, for as long as it can still exist. */
 import { setTimeout as pause } from "node:timers/promises";
-import { KvError } from "../../../../store/errors.ts";
-import type { KvClient } from "../../../../store/kv.ts";
-import type { LeaseKeepAliveResponse } from "../../../../store/wire/messages.ts";
+import { KvError } from "../../../../store/state/errors.ts";
+import type { KvClient } from "../../../../store/state/kv.ts";
+import type { LeaseKeepAliveResponse } from "../../../../store/state/wire/messages.ts";
 
 const retryMs = 500;
 /** The longest delay that Node's timers accept. */

@@ -1,9 +1,9 @@
 /** `etcdctl make-mirror`: all keys at one revision first, then what changed since, revision by revision. */
 
-import { watched } from "../../../../api/v3/concurrency/watched.ts";
 import { prefixEnd } from "../../../../base/bytes.ts";
-import type { Init } from "../../../../store/kv.ts";
-import { type Event, EventType, type RequestOp, SortOrder } from "../../../../store/wire/messages.ts";
+import { watched } from "../../../../store/api/v3/concurrency/watched.ts";
+import type { Init } from "../../../../store/state/kv.ts";
+import { type Event, EventType, type RequestOp, SortOrder } from "../../../../store/state/wire/messages.ts";
 import type { Call, Handler } from "../command.ts";
 import { badArguments } from "../exit.ts";
 import {

@@ -2,8 +2,8 @@
  * What a command has to tell, whatever its form: a type for each kind of answer. A printer (simple.ts, json.ts, fields.ts, protobuf.ts,
  * table.ts) has a function for each kind that it can print; etcd refuses the rest, and so do we.
  */
-import type * as admin from "../../../../store/wire/admin-messages.ts";
-import type * as wire from "../../../../store/wire/messages.ts";
+import type * as admin from "../../../../store/state/wire/admin-messages.ts";
+import type * as wire from "../../../../store/state/wire/messages.ts";
 import type { Piece } from "./pieces.ts";
 
 interface EndpointStatus {

@@ -1,6 +1,6 @@
 /** `-w fields`: a line for each field, `"Name" : value`. */
-import { PermissionType } from "../../../../store/wire/admin-messages.ts";
-import { EventType, type KeyValue, type ResponseHeader } from "../../../../store/wire/messages.ts";
+import { PermissionType } from "../../../../store/state/wire/admin-messages.ts";
+import { EventType, type KeyValue, type ResponseHeader } from "../../../../store/state/wire/messages.ts";
 import type { Printer } from "./answers.ts";
 import { type Piece, quoted } from "./pieces.ts";
 

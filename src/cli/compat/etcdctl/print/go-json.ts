@@ -2,8 +2,8 @@
  * A message of the API as Go's encoding/json writes it: 64-bit numbers as they are, bytes in base64, enums as numbers, what is zero left
  * out. The JSON gateway's form is another one (numbers in quotes).
  */
-import { ResponseOp } from "../../../../store/wire/messages.ts";
-import type { Codec, Field } from "../../../../store/wire/protobuf.ts";
+import { ResponseOp } from "../../../../store/state/wire/messages.ts";
+import type { Codec, Field } from "../../../../store/state/wire/protobuf.ts";
 
 /** Members of an object, in the order given; undefined ones are left out. */
 export function object(members: Readonly<Record<string, string | undefined>>): string {

@@ -1,7 +1,7 @@
 /** `-w json`, in the shapes that etcdctl gives: mostly the message itself; the client library's own structures for leases and watches. */
-import { HashKVResponse } from "../../../../store/wire/admin-messages.ts";
-import { Event, ResponseHeader, StatusResponse } from "../../../../store/wire/messages.ts";
-import type { Codec } from "../../../../store/wire/protobuf.ts";
+import { HashKVResponse } from "../../../../store/state/wire/admin-messages.ts";
+import { Event, ResponseHeader, StatusResponse } from "../../../../store/state/wire/messages.ts";
+import type { Codec } from "../../../../store/state/wire/protobuf.ts";
 import type { Printer } from "./answers.ts";
 import { array, base64, membersOf, message, object, string } from "./go-json.ts";
 import { messageOfKind } from "./messages.ts";

@@ -1,7 +1,7 @@
 /** The kinds of answer that are one message of the API, for the forms that print a message as it is. */
-import * as admin from "../../../../store/wire/admin-messages.ts";
-import * as wire from "../../../../store/wire/messages.ts";
-import type { Codec } from "../../../../store/wire/protobuf.ts";
+import * as admin from "../../../../store/state/wire/admin-messages.ts";
+import * as wire from "../../../../store/state/wire/messages.ts";
+import type { Codec } from "../../../../store/state/wire/protobuf.ts";
 import type { Answers } from "./answers.ts";
 
 export const messageOfKind = {

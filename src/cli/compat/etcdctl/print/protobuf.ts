@@ -1,6 +1,6 @@
 /** `-w protobuf`: the answer's message as it came. Of a lease only the header, as etcd has it. */
-import { ResponseHeader } from "../../../../store/wire/messages.ts";
-import type { Codec } from "../../../../store/wire/protobuf.ts";
+import { ResponseHeader } from "../../../../store/state/wire/messages.ts";
+import type { Codec } from "../../../../store/state/wire/protobuf.ts";
 import type { Printer } from "./answers.ts";
 import { messageOfKind } from "./messages.ts";
 import type { Piece } from "./pieces.ts";

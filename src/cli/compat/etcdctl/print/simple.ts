@@ -1,7 +1,7 @@
 /** `-w simple`: keys and values a line each, and sentences. */
 import { escaping, printable, printableLines } from "../../../../base/printable.ts";
-import { PermissionType } from "../../../../store/wire/admin-messages.ts";
-import { EventType, type KeyValue } from "../../../../store/wire/messages.ts";
+import { PermissionType } from "../../../../store/state/wire/admin-messages.ts";
+import { EventType, type KeyValue } from "../../../../store/state/wire/messages.ts";
 import { leaseId } from "../ids.ts";
 import type { Answers, Printer, Style } from "./answers.ts";
 import { intervalText } from "./interval.ts";

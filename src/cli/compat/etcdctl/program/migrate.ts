@@ -1,7 +1,7 @@
 /** `etcdctl migrate`: etcd's copies the keys of the v2 API into the store of the v3 API. Here they are one, so that it has succeeded before it begins. */
 
-import { inspect } from "../../../../storage/data-dir/data-directory.ts";
-import { DataDirError } from "../../../../storage/data-dir/errors.ts";
+import { inspect } from "../../../../store/storage/data-dir/data-directory.ts";
+import { DataDirError } from "../../../../store/storage/data-dir/errors.ts";
 import type { Handler } from "../command.ts";
 import { badArguments, CtlError, exitCode } from "../exit.ts";
 

@@ -1,5 +1,5 @@
 /** `etcdctl version`: scripts read the numbers. */
-import { clusterVersion, serverVersion } from "../../../../api/ops/version.ts";
+import { clusterVersion, serverVersion } from "../../../../store/api/ops/version.ts";
 import type { Handler } from "../command.ts";
 
 export const handleVersion: Handler = async ({ terminal }) => {

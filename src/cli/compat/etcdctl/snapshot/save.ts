@@ -1,6 +1,6 @@
 /** `etcdctl snapshot save`. */
 import { AgentError } from "../../../../base/errors.ts";
-import { KvError } from "../../../../store/errors.ts";
+import { KvError } from "../../../../store/state/errors.ts";
 import { savedText, saveSnapshot } from "../../../snapshot/save.ts";
 import type { Call, Handler } from "../command.ts";
 import { CtlError, exitCode } from "../exit.ts";

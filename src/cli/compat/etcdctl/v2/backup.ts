@@ -5,9 +5,9 @@
 import { mkdtemp, rm } from "node:fs/promises";
 import { dirname, join, resolve } from "node:path";
 import { AgentError, messageOf } from "../../../../base/errors.ts";
-import { inspect } from "../../../../storage/data-dir/data-directory.ts";
-import { KvError } from "../../../../store/errors.ts";
-import type { Member } from "../../../../store/wire/messages.ts";
+import { KvError } from "../../../../store/state/errors.ts";
+import type { Member } from "../../../../store/state/wire/messages.ts";
+import { inspect } from "../../../../store/storage/data-dir/data-directory.ts";
 import { restoredText, restoreLikeEtcd } from "../../../snapshot/restore.ts";
 import { saveSnapshot } from "../../../snapshot/save.ts";
 import type { Call, Handler } from "../command.ts";

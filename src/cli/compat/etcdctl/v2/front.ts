@@ -2,7 +2,7 @@
  * The front `etcdctl` with ETCDCTL_API=2: the commands of etcd's older command line, which speak the v2 API over HTTP. Texts on both outputs and
  * exit codes are etcd's; help is our own.
  */
-import { serverVersion } from "../../../../api/ops/version.ts";
+import { serverVersion } from "../../../../store/api/ops/version.ts";
 import type { Terminal } from "../../../terminal.ts";
 import { type Command, flagsOf, yes } from "../command.ts";
 import { CtlError, Told } from "../exit.ts";

@@ -2,9 +2,9 @@
 import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { test } from "tap";
+import { parseConfig } from "../../../../../src/agent/config/config.ts";
 import { readSettings } from "../../../../../src/cli/compat/etcd/settings.ts";
 import { translate } from "../../../../../src/cli/compat/etcd/translate.ts";
-import { parseConfig } from "../../../../../src/config/config.ts";
 
 /** What `agent run` would be told, and what the log would say first. */
 async function read(words: string[], environment: Record<string, string> = {}) {

@@ -12,7 +12,7 @@ import { byRevision } from "../../../../../src/cli/compat/etcdctl/mirror/make-mi
 import { quoted } from "../../../../../src/cli/compat/etcdctl/print/pieces.ts";
 import { bytesOf, wordOf } from "../../../../../src/cli/compat/etcdctl/words.ts";
 import { storeCommandNames, storeLine } from "../../../../../src/cli/store-commands.ts";
-import { Event, KeyValue } from "../../../../../src/store/wire/messages.ts";
+import { Event, KeyValue } from "../../../../../src/store/state/wire/messages.ts";
 import { call } from "../../fake-terminal.ts";
 
 function every(

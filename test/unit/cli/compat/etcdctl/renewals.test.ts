@@ -1,6 +1,6 @@
 import { test } from "tap";
 import { renewals } from "../../../../../src/cli/compat/etcdctl/lease/renewals.ts";
-import { KvError } from "../../../../../src/store/errors.ts";
+import { KvError } from "../../../../../src/store/state/errors.ts";
 
 /** Counts the renewals. Each response is a TTL, or null for an outage, which also follows the last one. */
 async function renewed(TTL: number, responses: (number | null)[]): Promise<number> {

@@ -1,9 +1,9 @@
 /** The front `flanneld`: its flags and variables become flags of `agent run`, and it ends as Go's programs do. */
 import { test } from "tap";
+import { parseConfig } from "../../../../../src/agent/config/config.ts";
 import { flanneldFront } from "../../../../../src/cli/compat/flanneld/front.ts";
 import { readSettings } from "../../../../../src/cli/compat/flanneld/settings.ts";
 import { translate } from "../../../../../src/cli/compat/flanneld/translate.ts";
-import { parseConfig } from "../../../../../src/config/config.ts";
 import { call } from "../../fake-terminal.ts";
 
 function translated(line: string, environment: Record<string, string> = {}) {

@@ -1,7 +1,7 @@
 /** iptables' text, as version 1.8.9 lists it. */
 
 import { test } from "tap";
-import { parseFirewall } from "../../../../../src/config/firewall.ts";
+import { parseFirewall } from "../../../../../src/agent/config/firewall.ts";
 import {
   directGate,
   forwardGate,

@@ -1,8 +1,8 @@
 /** Firewalls of others that do not know the overlay. */
 
 import { test } from "tap";
+import { parseFirewall } from "../../../../../src/agent/config/firewall.ts";
 import { problemText } from "../../../../../src/base/problem.ts";
-import { parseFirewall } from "../../../../../src/config/firewall.ts";
 import type { NftListing } from "../../../../../src/network/core/firewall/nft-json.ts";
 import {
   dropsTheRest,

@@ -1,7 +1,7 @@
 /** The host of firewall.test.ts: keeps its firewall inside a namespace, until its input ends. */
 
+import { parseFirewall } from "../../../../../src/agent/config/firewall.ts";
 import { silent } from "../../../../../src/base/ports.ts";
-import { parseFirewall } from "../../../../../src/config/firewall.ts";
 import { systemClock } from "../../../../../src/host/clock.ts";
 import { HostFirewall } from "../../../../../src/network/host/firewall/host-firewall.ts";
 import { openLibc } from "../../../../../src/network/host/netlink/libc.ts";

@@ -2,7 +2,7 @@
 import { execFileSync } from "node:child_process";
 import { writeFileSync } from "node:fs";
 import { mock } from "node:test";
-import { parseFirewall } from "../../../../../src/config/firewall.ts";
+import { parseFirewall } from "../../../../../src/agent/config/firewall.ts";
 import { systemClock } from "../../../../../src/host/clock.ts";
 import { Commands } from "../../../../../src/host/command/commands.ts";
 import { desiredRules } from "../../../../../src/network/core/firewall/rules.ts";

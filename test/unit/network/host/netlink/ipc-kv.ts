@@ -9,7 +9,7 @@ import {
   type KvErrorCode,
   type WatchSink,
   type WatchStream,
-} from "../../../../../src/store/kv.ts";
+} from "../../../../../src/store/state/kv.ts";
 
 interface Frame {
   readonly kv: "call" | "result" | "error" | "watch" | "create" | "deliver" | "ended" | "close";

@@ -1,7 +1,7 @@
 /** One host of the overlay test: the agent's network, run inside a namespace by `ip netns exec`, store in the parent. */
 import type { Worker } from "node:worker_threads";
+import { parseConfig } from "../../../../../src/agent/config/config.ts";
 import type { Logger } from "../../../../../src/base/ports.ts";
-import { parseConfig } from "../../../../../src/config/config.ts";
 import { SystemRandom, systemClock } from "../../../../../src/host/clock.ts";
 import { openNetwork } from "../../../../../src/network/shell/open.ts";
 import { ipcKv } from "./ipc-kv.ts";
