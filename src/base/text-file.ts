@@ -13,6 +13,11 @@ export function decodeTextFile(bytes: Uint8Array): string {
   return new TextDecoder().decode(bytes);
 }
 
+/** For text that arrives decoded, as in an argument or a request. */
+export function withoutByteOrderMark(text: string): string {
+  return text.replace(/^\ufeff/, "");
+}
+
 /** The text with line feeds as line ends, and without the byte order marks that joining files leaves at the start of lines. */
 export function withLineFeeds(text: string): string {
   return text.replace(/\r+\n|[\r\u0085\u2028\u2029]/g, "\n").replace(/^\ufeff+/gm, "");

@@ -17,7 +17,7 @@ export interface Terminal {
   outlastReader?(): void;
   /** Makes standard output durable if it is a file. */
   sync?(): Promise<void>;
-  /** All of standard input. */
+  /** All of standard input, without a byte order mark. */
   input(): Promise<string>;
   /** Standard input as it comes. */
   chunks(): AsyncIterable<Uint8Array>;

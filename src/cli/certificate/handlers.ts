@@ -2,6 +2,7 @@
 import { domainToASCII } from "node:url";
 import type { CertificateView } from "../../apps/traffic/certificates/core/views.ts";
 import { escaping } from "../../base/printable.ts";
+import { decodeTextFile } from "../../base/text-file.ts";
 import type { Arguments, Handler } from "../command.ts";
 import { connect } from "../connect.ts";
 import { failure, usageError } from "../errors.ts";
@@ -38,10 +39,7 @@ export const handleUpload: Handler = async (given, terminal) => {
     const bytes = await readBounded(file, fileBytesMax, terminal);
     if (bytes.length > fileBytesMax)
       throw failure(`${file} is larger than 96 KiB; pass only the server's chain and key`);
-    // Windows PowerShell redirects output as UTF-16.
-    texts.push(
-      bytes.toString(bytes[0] === 0xff && bytes[1] === 0xfe ? "utf16le" : "latin1").replace(/[^\n -~]/g, ""),
-    );
+    texts.push(decodeTextFile(bytes).replace(/[^\n -~]/g, ""));
   }
   const client = await connect(given, terminal);
   const view = await client.call("POST /argosy/v1/certificates", { body: { pem: texts.join("\n") } });

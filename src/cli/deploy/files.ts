@@ -12,6 +12,7 @@ import {
 } from "../../apps/spec/formats/compose/inputs.ts";
 import { Problems, ServiceFileError } from "../../apps/spec/formats/problems.ts";
 import { readServiceFiles, type ServiceFiles } from "../../apps/spec/formats/read.ts";
+import { decodeTextFile } from "../../base/text-file.ts";
 import type { Arguments } from "../command.ts";
 import { usageError } from "../errors.ts";
 import { checkProjectName } from "../service/names.ts";
@@ -77,7 +78,7 @@ export function guessProject(given: Arguments, terminal: Terminal): Guess {
   const variable = inputs
     ? inputs.variables("COMPOSE_PROJECT_NAME")
     : options.project || options.environment.COMPOSE_PROJECT_NAME || projectInEnvFiles(options, named);
-  const project = variable || lastMatch(files, /^\uFEFF?name:[ \t]*(\S+)/m);
+  const project = variable || lastMatch(files, /^name:[ \t]*(\S+)/m);
   return {
     ...(project && { project }),
     compose: files.some((file) => /\.(ya?ml|json)$/i.test(file)),
@@ -96,7 +97,7 @@ function lastMatch(files: readonly string[], pattern: RegExp): string | undefine
     try {
       const found = statSync(file);
       return found.isFile() && found.size <= 2 ** 20
-        ? pattern.exec(readFileSync(file, "utf8"))?.[1]
+        ? pattern.exec(decodeTextFile(readFileSync(file)))?.[1]
         : undefined;
     } catch {
       return undefined;

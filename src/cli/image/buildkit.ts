@@ -32,7 +32,7 @@ const features: readonly Feature[] = [
 ];
 
 /** podman ignores the directive, which does no harm if it names Docker's own syntax. */
-const foreignSyntax = /^\uFEFF?(?:#[^\n]*\n)*?#\s*syntax\s*=\s*(?!\S*docker\/dockerfile)\S/i;
+const foreignSyntax = /^(?:#[^\n]*\n)*?#\s*syntax\s*=\s*(?!\S*docker\/dockerfile)\S/i;
 /** How podman rejects what it does not know. It finds the features that the table lacks, and those of a Dockerfile in a Git repository. */
 const syntaxError =
   /^Error: .*(only supports the --|unknown instruction|invalid (mount|filesystem) (type|option)|unknown flag|incorrect secret flag)/im;

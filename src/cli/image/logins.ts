@@ -14,7 +14,7 @@ export const handleLogin: Handler = async (given, terminal) => {
   if (!username) throw usageError("the user name is missing; pass --username");
   const client = await connect(given, terminal);
   const typed = isInteractive ? await terminal.secret(`Password for ${registry}: `) : await terminal.input();
-  const password = typed?.replace(/^\uFEFF|\r?\n$/g, "");
+  const password = typed?.replace(/\r?\n$/, "");
   if (!password) throw usageError("the password is empty; type it, or pass it on standard input");
   const login = await client.call("PUT /argosy/v1/registries/:registry", {
     ...{ params: { registry }, body: { username, password }, timeoutMs: 20_000 },

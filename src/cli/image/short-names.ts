@@ -6,6 +6,7 @@ import { join } from "node:path";
 import { parse, stringify } from "smol-toml";
 import type { Build } from "../../apps/spec/formats/draft.ts";
 import { localNamesOf, parseImage } from "../../apps/spec/model/image.ts";
+import { decodeTextFile } from "../../base/text-file.ts";
 import { imageReferences } from "./dockerfile.ts";
 import { type Engine, query } from "./engine.ts";
 
@@ -15,7 +16,9 @@ const fileBytesMax = 2 ** 20;
 /** Null for a file that is missing or too large, which is left to podman. */
 export async function textOf(path: string): Promise<string | null> {
   const found = await stat(path).catch(() => null);
-  return found?.isFile() && found.size <= fileBytesMax ? readFile(path, "utf8").catch(() => null) : null;
+  return found?.isFile() && found.size <= fileBytesMax
+    ? readFile(path).then(decodeTextFile, () => null)
+    : null;
 }
 
 /** The build's contexts, and one that gives the full name for each short name in its Dockerfile. `built` has the names of this deploy. */

@@ -1,6 +1,7 @@
 /** `agent net config get`, `set` and `check`. */
 
 import { nearest } from "../../base/nearest.ts";
+import { withoutByteOrderMark } from "../../base/text-file.ts";
 import { type NetworkConfig, parseNetworkConfig } from "../../network/core/config.ts";
 import { addressCount, formatIpv4, formatPrefix, parsePrefix } from "../../network/core/ipv4.ts";
 import { parsePrefix6 } from "../../network/core/ipv6.ts";
@@ -86,7 +87,7 @@ export const handleConfigCheck: Handler = async (given, terminal) => {
 
 /** Without a byte order mark, which flannel and the agents reject in a stored configuration. */
 async function configText(argument: string, terminal: Terminal): Promise<string> {
-  return (argument === "-" ? await terminal.input() : argument).replace(/^\ufeff/, "");
+  return argument === "-" ? terminal.input() : withoutByteOrderMark(argument);
 }
 
 /** Not a refusal: flannel accepts any field (flannel.md 1). */

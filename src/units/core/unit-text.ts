@@ -2,6 +2,8 @@
  * A unit file as systemd reads it, which is not quite as fleet does (units/core/unit-file.ts): a line goes on behind an odd number of
  * backslashes, comments vanish from the middle of a value, and a line that makes no sense is passed over.
  */
+
+import { withoutByteOrderMark } from "../../base/text-file.ts";
 import type { UnitOption } from "./unit-file.ts";
 
 /** An option with its first and last line and the line of its section's header, counted from 1. */
@@ -64,7 +66,7 @@ function* logicalLines(text: string): Generator<{ line: number; lastLine: number
 
 /** systemd ends a line at LF, CR, or a pair of both in either order. */
 export function splitLines(text: string): string[] {
-  return text.replace(/^\ufeff/, "").split(/\r\n|\n\r|\r|\n/);
+  return withoutByteOrderMark(text).split(/\r\n|\n\r|\r|\n/);
 }
 
 export function isCommentLine(line: string): boolean {

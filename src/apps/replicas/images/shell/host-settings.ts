@@ -3,6 +3,7 @@ import { readdir, readFile } from "node:fs/promises";
 import { join } from "node:path";
 import { parse as parseToml } from "smol-toml";
 import { jsonOrNull } from "../../../../base/json.ts";
+import { decodeTextFile } from "../../../../base/text-file.ts";
 import type { ImageName } from "../../../spec/model/image.ts";
 import { ImageError } from "../core/errors.ts";
 import {
@@ -23,11 +24,7 @@ export interface Certificates {
   readonly key?: string;
 }
 
-const textOf = (path: string): Promise<string | null> =>
-  readFile(path, "utf8").then(
-    (text) => text.replace(/^\uFEFF/, ""),
-    () => null,
-  );
+const textOf = (path: string): Promise<string | null> => readFile(path).then(decodeTextFile, () => null);
 
 async function filesIn(directory: string, extension: string): Promise<string[]> {
   const names = await readdir(directory).catch(() => []);
