@@ -1,4 +1,17 @@
-/** Numbers of bytes as text. */
+/** Sizes as text, and back. */
+
+const prefixes = ["", "k", "m", "g", "t"];
+
+/**
+ * The bytes in a size such as `512M`, `512MiB` or `1.5GB`; null for other text. A unit with an `i` is a power of 1024. The others are powers
+ * of `plainBase`, which is 1024 in systemd, podman and Docker.
+ */
+export function parseSize(text: string, plainBase: 1000 | 1024 = 1024): number | null {
+  const [, count, prefix = "", binary] =
+    /^(\d+(?:\.\d+)?) ?(?:([kmgt])(i)?)?b?$/.exec(text.toLowerCase()) ?? [];
+  if (count === undefined) return null;
+  return Math.round(Number(count) * (binary ? 1024 : plainBase) ** prefixes.indexOf(prefix));
+}
 
 const units = ["B", "kB", "MB", "GB", "TB"];
 

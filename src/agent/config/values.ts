@@ -2,6 +2,7 @@
 
 import { ConfigError } from "../../base/config-error.ts";
 import { durationOf, shortDurationText } from "../../base/duration.ts";
+import { parseSize } from "../../base/size-text.ts";
 
 /** Both ends are included. Durations are in milliseconds. */
 export type Range = readonly [min: number, max: number];
@@ -109,15 +110,12 @@ export function duration(fallbackMs: number, range: Range): ValueType<number> {
 /** A size such as `512M`, `512MiB` or `1.5GB`. As in systemd and Docker, every unit is a power of 1024. The value is in bytes. */
 export function size(minMib: number): ValueType<number | undefined> {
   const parse = (flag: string, text: string): number => {
-    const [, number, unit = ""] = /^(\d+(?:\.\d+)?) ?(?:([kmgt])i?)?b?$/i.exec(text.trim()) ?? [];
-    const bytes = Math.floor(Number(number) * 1024 ** ["", "k", "m", "g", "t"].indexOf(unit.toLowerCase()));
-    if (!Number.isSafeInteger(bytes))
+    const bytes = parseSize(text.trim());
+    if (bytes === null || !Number.isSafeInteger(bytes))
       throw new ConfigError(flag, `"${text}" is not a size such as 512M or 2GiB`);
     if (bytes >= minMib * 2 ** 20) return bytes;
-    throw new ConfigError(
-      flag,
-      `"${text}"${unit === "" ? " bytes" : ""} is too small; use at least ${minMib}M`,
-    );
+    const unit = /[kmgt]/i.test(text) ? "" : " bytes";
+    throw new ConfigError(flag, `"${text}"${unit} is too small; use at least ${minMib}M`);
   };
   return valueType<number, undefined>("size", undefined, parse, { accepts: `at least ${minMib}M` });
 }

@@ -1,4 +1,6 @@
 /** Values that several formats write in the same way. Ranges are checked later, by validation. */
+
+import { parseSize } from "../../../base/size-text.ts";
 import { parseFiniteSpan } from "../../../units/supervisor/core/directives/time-span.ts";
 import { parseBoolean } from "../../../units/supervisor/core/directives/values.ts";
 import { splitWords } from "../../../units/supervisor/core/directives/words.ts";
@@ -45,11 +47,8 @@ export function duration(text: string): number {
   return Math.round(parseFiniteSpan(text) ?? expected("a duration such as 30s or 1m30s", text));
 }
 
-/** Units are powers of 1024, as in systemd, podman and Compose. */
 export function bytes(text: string): number {
-  const [, count, unit = ""] = /^(\d+(?:\.\d+)?) ?(?:([kmgt])i?)?b?$/i.exec(text) ?? [];
-  if (count === undefined) expected("a size such as 256M or 2G", text);
-  return Math.round(Number(count) * 1024 ** ["", "k", "m", "g", "t"].indexOf(unit.toLowerCase()));
+  return parseSize(text) ?? expected("a size such as 256M or 2G", text);
 }
 
 export function cpuMillis(text: string): number {

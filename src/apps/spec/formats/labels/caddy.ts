@@ -1,9 +1,11 @@
 /** The labels of caddy-docker-proxy. Each `caddy` or `caddy_N` label is a site block of a Caddyfile, and the keys below it are directives. */
+
+import { parseSize } from "../../../../base/size-text.ts";
 import { anyHost } from "../../model/proxy-labels.ts";
 import type { Draft } from "../draft.ts";
 import { type Origin, reject, rejectionOf } from "../problems.ts";
 import { forwardAuthOf, hostOf, pathOf, redirectOf } from "../routes.ts";
-import { bytes, duration, wholeNumber, words } from "../values.ts";
+import { duration, expected, wholeNumber, words } from "../values.ts";
 import {
   allowOnly,
   below,
@@ -221,6 +223,5 @@ function applyRateLimit({ route }: Candidate, body: readonly Label[]): void {
 
 /** In Caddy, MB is a power of 1000 and MiB one of 1024. */
 function sizeOf(text: string): number {
-  const [, count, unit] = /^(\d+(?:\.\d+)?) ?([kmgt])b?$/.exec(text.toLowerCase()) ?? [];
-  return unit ? Math.round(Number(count) * 1000 ** " kmgt".indexOf(unit)) : bytes(text);
+  return parseSize(text, 1000) ?? expected("a size such as 256M or 2G", text);
 }
