@@ -2,7 +2,7 @@ import { execFileSync } from "node:child_process";
 import { test } from "tap";
 
 test("metrics and debug variables need no file descriptor", async (t) => {
-  const from = (path) => `from "${import.meta.resolve(`../../../../../src/${path}.ts`)}"`;
+  const from = (path) => `from "${import.meta.resolve(`../../../../src/${path}.ts`)}"`;
   const program = `import { openSync, writeSync } from "node:fs";
     import { debugVars } ${from("store/api/ops/debug-vars")};
     import { MetricRegistry } ${from("store/api/ops/metric-registry")};
