@@ -25,9 +25,11 @@ export const formats = {
   pairs: 9,
   /** Outages are events, problems can be acknowledged, every drain is an operation, and a host can change its role. */
   outages: 10,
+  /** Agents forward a command to the leader as its request. */
+  forwardedRequests: 11,
 } as const;
 
 /** The oldest format that the service controller can work with. Every host of the previous release knows it. */
 export const lowestFormat: number = formats.usageFiles;
 
-export const highestFormat: number = formats.outages;
+export const highestFormat: number = formats.forwardedRequests;

@@ -17,7 +17,7 @@ test("only an operator changes it, and that restarts nothing", async (t) => {
   const units = () => [...project.catalog.registry.units.values()];
   const stored = () => project.catalog.stableVersion("db.shop").spec.standby.replication;
   const confined = (command, ...args) =>
-    project.world.services.confined({ projects: ["shop"] }, command, args);
+    project.world.services.within({ projects: ["shop"] })[command](...args);
   const asDeployer = { services: () => ({ deploy: (...args) => confined("deploy", ...args) }) };
   await project.deploy({ line: "Standby: 1G", services });
   await project.pass(15_000);

@@ -353,7 +353,7 @@ test("a deploy is refused without two suitable hosts, and low space is a problem
 
 test("neither a deployer nor an earlier client changes a standby", async (t) => {
   const project = await started(t, { line: "" });
-  const confined = (command, ...args) => project.world.services.confined(grant, command, args);
+  const confined = (command, ...args) => project.world.services.within(grant)[command](...args);
   const services = () => ({ deploy: (...args) => confined("deploy", ...args) });
   t.match(await project.deploy({ line }, { services }), { notes: [/only an operator can change it/] });
   await project.pass(15_000);
@@ -362,7 +362,7 @@ test("neither a deployer nor an earlier client changes a standby", async (t) => 
   await project.pass(60_000);
   t.match(
     await project.command("roll back", () =>
-      project.world.projects.confined(grant, "rollbackProject", ["shop", false]),
+      project.world.projects.within(grant).rollbackProject("shop", false),
     ),
     "would remove the standby",
   );
@@ -692,10 +692,9 @@ test("a drill runs on the standby, also after a change of leader, and leaves not
     const copies = () => project.catalog.unitsOf(`db.argosy-drill-${operation}`);
     for (let ms = 0; ms < 5000 && !copies()[0]?.target; ms++) await project.pass(1);
     t.match(copies(), [{ target: project.standby.id }]);
-    t.match(
-      await project.command("list", () => world.projects.confined({ projects: ["a*"] }, "projects", [])),
-      { projects: { length: 0 } },
-    );
+    t.match(await project.command("list", () => world.projects.within({ projects: ["a*"] }).projects()), {
+      projects: { length: 0 },
+    });
     world.electLeader();
     await project.pass(90_000);
     t.same([[...project.catalog.names].sort(), units()], [["db.shop", "web.shop"], before]);
@@ -703,7 +702,7 @@ test("a drill runs on the standby, also after a change of leader, and leaves not
   };
   t.match(await drill(), { state: "succeeded" });
   t.match(
-    await project.command("drill", () => world.projects.confined(grant, "drillProject", ["shop", null])),
+    await project.command("drill", () => world.projects.within(grant).drillProject("shop", null)),
     "operator role",
   );
   const broken = { isBroken: (_image, { service }) => service.includes("drill") };

@@ -28,7 +28,7 @@ export async function deployerWorld(t, grant, hosts = {}) {
   const as =
     (grant) =>
     (operation: string, ...args) =>
-      world.call("confined", grant, operation, args);
+      world.callWithin(grant, operation, ...args);
   const deploy = async (call, project: string, specs, more = {}) => {
     const response = await call(
       "deploy",

@@ -8,7 +8,6 @@ import { Secrets } from "../../src/apps/replicas/secrets/shell/store.ts";
 import { StoredValuesKey } from "../../src/apps/replicas/secrets/shell/values-key.ts";
 import { Controller } from "../../src/apps/rollout/controller/shell/controller.ts";
 import { Directory } from "../../src/apps/rollout/controller/shell/directory.ts";
-import { commandOf } from "../../src/apps/rollout/controller/shell/leader-commands.ts";
 import { settingsOf } from "../../src/apps/spec/model/replica-unit.ts";
 import { defaultRollout, defaultSpec } from "../../src/apps/spec/model/spec.ts";
 import { nameOfMount } from "../../src/apps/spec/model/volumes.ts";
@@ -256,10 +255,11 @@ export async function servicesWorld(
   }
 
   const pass = (ms = 3000, stepMs = 50) => clock.pass(ms, stepMs);
-  const call = (operation, ...args) => {
-    const commands = commandOf({ operation, args }) in operations ? operations : projects;
-    return settle(operation, commands[operation](...args), 200);
+  const callWithin = (grant, operation, ...args) => {
+    const commands = operation in operations ? operations : projects;
+    return settle(operation, (grant ? commands.within(grant) : commands)[operation](...args), 200);
   };
+  const call = (operation, ...args) => callWithin(undefined, operation, ...args);
   /** Lets at least `ms` pass while a command runs. */
   async function settle(operation, result, ms) {
     let isSettled = false;
@@ -280,6 +280,7 @@ export async function servicesWorld(
   await pass(2000);
   return {
     ...{ kv, view, running, faults, secrets, store, addHost, pass, call, disks, volumeHosts },
+    callWithin,
     muted,
     removeHost(id) {
       joined.ids.delete(id);

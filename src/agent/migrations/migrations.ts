@@ -27,6 +27,8 @@ export const migrations: readonly Migration[] = [
   () => [],
   () => [],
   migrateEventLog,
+  // Format 11 changes no record.
+  () => [],
 ];
 
 /** The next transactions on the way to the format `target`. The store's format rises only when no record of an older one is left. */

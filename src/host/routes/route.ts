@@ -3,14 +3,8 @@
  * checks of both kinds of cluster, the audit log, the filter of `agent ui`, and the typed clients of the CLI and the dashboard.
  */
 import type { FastifyReply, FastifyRequest, RouteShorthandOptions } from "fastify";
-import {
-  type Access,
-  type AccessOf,
-  type ChangeNotes,
-  type Described,
-  type Grant,
-  isReading,
-} from "./core/access.ts";
+import { type Access, type AccessOf, type ChangeNotes, type Described, isReading } from "./core/access.ts";
+import type { CommandOptions, CommandRequest, LeaderCommand } from "./core/leader-command.ts";
 import type { ParamsOf, RouteKey, Signature } from "./core/request.ts";
 import type { Paging } from "./schema/pages.ts";
 import type { Operation, Properties, Schema, Shape } from "./schema/schema.ts";
@@ -23,7 +17,11 @@ export interface DashboardUse {
 }
 
 /** The parts of a declaration that do not depend on its handler. */
-export interface Declaration extends Access, Described, Omit<Operation, "responses" | "route" | "roles"> {
+export interface Declaration
+  extends Access,
+    Described,
+    CommandOptions,
+    Omit<Operation, "responses" | "route" | "roles"> {
   /** Null for no body. */
   readonly response: Schema | null;
   /** Of a success. Default: 200. */
@@ -41,6 +39,8 @@ export interface Route<Modules = never, Types extends Signature = Signature> ext
   readonly key: Types["key"];
   /** Absent in a compatible API, which registers its routes itself. */
   readonly handle?: (request: FastifyRequest, modules: Modules, reply: FastifyReply) => unknown;
+  /** In place of `handle`, for a command that runs on the leader (core/leader-command.ts). */
+  readonly onLeader?: LeaderCommand["onLeader"];
   /** Further options for fastify, such as hooks. */
   readonly options?: (modules: Modules) => RouteShorthandOptions;
   /** Never set. */
@@ -57,8 +57,14 @@ type RequestOf<Key extends RouteKey, Query, Body, IsParsedByHandler> = FastifyRe
   Body: Checked<IsParsedByHandler, Body>;
 }>;
 
-/** Returns the function that declares routes whose handlers receive `Modules`. */
-export function routesWith<Modules>() {
+/** A request as the leader gets it. */
+interface ForwardedRequest<Key extends RouteKey, Query, Body> extends CommandRequest<Body> {
+  readonly params: ParamsOf<Key>;
+  readonly query: { readonly [Name in keyof Query]?: string };
+}
+
+/** Returns the function that declares routes whose `handle` receives `Modules`, or whose `onLeader` receives `Target`. */
+export function routesWith<Modules, Target = never>() {
   return <
     const Key extends RouteKey,
     Response = undefined,
@@ -80,6 +86,9 @@ export function routesWith<Modules>() {
       readonly options?: (modules: Modules) => RouteShorthandOptions;
       readonly event?: NoInfer<
         ((request: RequestOf<Key, Query, Body, IsParsedByHandler>, response: Response) => ChangeNotes) | null
+      >;
+      readonly onLeader?: NoInfer<
+        (request: ForwardedRequest<Key, Query, Body>, target: Target) => Promise<Response>
       >;
       readonly handle?: NoInfer<
         (
@@ -119,8 +128,6 @@ export type Tag =
 export interface RouteGroup<Modules = never> {
   readonly tag: Tag;
   readonly routes: readonly Route<Modules>[];
-  /** Returns the modules to replace when the caller is a deployer. */
-  readonly confine?: (modules: Modules, grant: Grant) => object;
   /** Responds to what a handler throws, or throws it on. Default: `replyWithError`. */
   readonly onError?: (reply: FastifyReply, error: unknown, modules: Modules) => FastifyReply;
   /** The error for a request that does not match its schema. Default: `agent-api.invalid-request`. */

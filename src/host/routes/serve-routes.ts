@@ -1,7 +1,6 @@
 /** Registers declared routes with fastify. */
 import { Readable } from "node:stream";
 import type { FastifyInstance, FastifyPluginAsync, FastifyRequest, RouteShorthandOptions } from "fastify";
-import { grantOf } from "../connections/connection-user.ts";
 import { claimOf } from "../connections/http-memory.ts";
 import { AgentApiError, replyWithError } from "./argosy-errors.ts";
 import { removedRouteMessage } from "./core/removed-routes.ts";
@@ -16,10 +15,6 @@ export function serveRoutes<Modules>(
   modules: NoInfer<Modules>,
 ): FastifyPluginAsync {
   const { onError = replyWithError, invalid = invalidRequest } = group;
-  const modulesFor = (request: FastifyRequest): Modules => {
-    const grant = grantOf(request);
-    return grant ? { ...modules, ...group.confine?.(modules, grant) } : modules;
-  };
   return async (app) => {
     if (group.hasTextBodies) readBodiesAsText(app);
     if (group.hasStreamBodies) readBodiesAsStreams(app);
@@ -34,7 +29,7 @@ export function serveRoutes<Modules>(
         ...(bodyLimit && { bodyLimit }),
         ...(paging ? paginated(paging) : validated(route, invalid)),
         ...options?.(modules),
-        handler: async (request, reply) => handle(request, modulesFor(request), reply),
+        handler: async (request, reply) => handle(request, modules, reply),
       });
     }
   };

@@ -9,6 +9,7 @@
  * - Once the faults are over, every rollout ends, and exactly the deployed versions run.
  */
 
+import { serviceCommands } from "../../../src/apps/deploy/services/api/commands.ts";
 import type { LeaderAccess } from "../../../src/apps/deploy/services/shell/leader-access.ts";
 import { Catalog } from "../../../src/apps/rollout/controller/core/catalog.ts";
 import type { ServiceState, Version } from "../../../src/apps/rollout/controller/core/records.ts";
@@ -26,6 +27,7 @@ import type { KvClient } from "../../../src/store/state/kv.ts";
 import type { Unit } from "../../../src/units/core/registry.ts";
 import { drainingKey } from "../../../src/units/core/report.ts";
 import type { EngineContext } from "../../../src/units/shell/engine-companion.ts";
+import { send } from "../../support/leader-commands.ts";
 import type { SeededRandom } from "../../support/random.ts";
 import { drainForMs } from "./balancer.ts";
 import { CertificateChecker } from "./certificates.ts";
@@ -113,23 +115,25 @@ export class Deployer {
     const choice = random.below(20);
     if (choice < 10) this.#deploy([name]);
     else if (choice < 13) this.#deploy(["db", "web"]);
-    else if (choice < 14) this.#call(`scale`, (leader) => leader.call("scale", "web", 3 + random.below(3)));
+    else if (choice < 14) this.#call(`scale`, (leader) => scale(leader, "web", 3 + random.below(3)));
     else if (choice < 15)
-      this.#call(`rollback ${name}`, (leader) => leader.call("rollback", name, undefined));
-    else if (choice < 16) this.#call("rebalance", (leader) => leader.call("rebalance", []));
+      this.#call(`rollback ${name}`, (leader) =>
+        send(leader, "POST /services/:name/rollback", { params: { name }, body: { keepSecrets: false } }),
+      );
+    else if (choice < 16) this.#call("rebalance", (leader) => send(leader, "POST /rebalance"));
     else this.#drain(random.pick(hosts).name, choice < 17);
   }
 
   #runOnce(name: string): void {
     const request = { hasCommand: true, withoutVolumes: false };
     this.#call(`run ${name}`, async (leader, life) => {
-      if (name === "cron") return leader.call("runJob", name);
+      if (name === "cron") return send(leader, "POST /services/:name/runs", { params: { name } });
       // A volume is free only while its service has no replica. The one-off must keep the next one waiting.
-      if (name !== "web") await leader.call("scale", name, 0);
+      if (name !== "web") await scale(leader, name, 0);
       if (name !== "web") await sleep(life.process, drainForMs + 2000);
       await leader
-        .call("startOneOff", name, request)
-        .finally(() => name === "web" || leader.call("scale", name, 1));
+        .send(serviceCommands.startOneOff, { body: { service: name, ...request } })
+        .finally(() => name === "web" || scale(leader, name, 1));
       this.counts.oneOffs++;
     });
   }
@@ -164,7 +168,9 @@ export class Deployer {
     });
     this.counts.deploys++;
     this.#call(`deploy ${names} ${kinds}`, (leader) =>
-      leader.call("deploy", specs, false, {}, { services: names, startEmpty: names.includes("disk") }),
+      send(leader, "POST /deploys", {
+        body: { services: specs, application: { services: names, startEmpty: names.includes("disk") } },
+      }),
     );
   }
 
@@ -394,4 +400,8 @@ function recordsIn<Value>({ success = [] }: Txn, kind: string): Value[] {
       ? (JSON.parse(utf8.decode(put.value!)) as Value)
       : [],
   );
+}
+
+function scale(leader: LeaderAccess, name: string, replicas: number): Promise<unknown> {
+  return send(leader, "POST /services/:name/scale", { params: { name }, body: { replicas } });
 }

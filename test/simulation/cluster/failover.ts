@@ -6,6 +6,7 @@
 import { defaultRollout, defaultSpec, type ServiceSpec } from "../../../src/apps/spec/model/spec.ts";
 import type { Clock } from "../../../src/base/ports.ts";
 import { sleep } from "../../../src/base/sleep.ts";
+import { send } from "../../support/leader-commands.ts";
 import type { SeededRandom } from "../../support/random.ts";
 import { drainForMs } from "./balancer.ts";
 import type { Faults } from "./faults.ts";
@@ -114,7 +115,8 @@ export class FailoverScenarios {
     narrate("the scenarios have ended");
     if (turns.now > scenariosMs) violate(`the scenarios took ${turns.now} ms`);
     await this.#onLeader(async (leader) => {
-      for (const name of ["app", "single"]) await leader.call("remove", name);
+      for (const name of ["app", "single"])
+        await send(leader, "DELETE /services/:name", { params: { name } });
     });
     this.isOver = true;
   }
@@ -143,7 +145,7 @@ export class FailoverScenarios {
       rollout: { ...defaultRollout, healthyForMs, drainForMs },
     });
     const specs = [specOf("app"), specOf("single", { section: "X-Fleet", name: "Lost", value: "stop" })];
-    await this.#onLeader((leader) => leader.call("deploy", specs, false));
+    await this.#onLeader((leader) => send(leader, "POST /deploys", { body: { services: specs } }));
     await this.#settle();
   }
 

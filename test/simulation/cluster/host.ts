@@ -40,6 +40,7 @@ import type { PeerHttp } from "../../../src/units/shell/ports.ts";
 import type { UnitsModule } from "../../../src/units/shell/units.ts";
 import { askEngine } from "../../support/ask-engine.ts";
 import { FakeUnitHost } from "../../support/fake-unit-host.ts";
+import { receive } from "../../support/leader-commands.ts";
 import { type SeededRandom, seededRandom } from "../../support/random.ts";
 import { SimDisk } from "../../support/sim-files.ts";
 import { snapshotDiskOn } from "../../support/snapshot-disk.ts";
@@ -429,6 +430,7 @@ export class Host {
             clock: process,
             logger,
           }),
+        format: () => life.units?.view.registry.format ?? 0,
         agentPorts: [],
         serverNames: () => [],
         servers: () => server.survey.servers(),
@@ -539,8 +541,9 @@ export class Host {
           const { units, services, volumes } = to.life ?? {};
           if (!units) throw new Error("not up yet");
           if (text === null) return JSON.stringify(await askEngine(units, url));
-          if (url.endsWith("/volumes")) return JSON.stringify(await volumes!.perform(JSON.parse(text)));
-          if (url.endsWith("/services")) return JSON.stringify(await services!.perform(JSON.parse(text)));
+          if (url.endsWith("/volumes")) return JSON.stringify(await receive(volumes, url, JSON.parse(text)));
+          if (url.endsWith("/services"))
+            return JSON.stringify(await receive(services, url, JSON.parse(text)));
           if (to.ignored.includes(this)) throw new Error("overloaded");
           return JSON.stringify(await units.report(readReport(JSON.parse(text) as unknown)!));
         };

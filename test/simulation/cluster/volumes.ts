@@ -11,6 +11,7 @@ import { settingsOf } from "../../../src/apps/spec/model/replica-unit.ts";
 import { isRunning, nameOfMount, volumeId } from "../../../src/apps/spec/model/volumes.ts";
 import { parseUnitFile } from "../../../src/units/core/unit-file.ts";
 import { FakeDisks, type Files } from "../../support/fake-volume-hosts.ts";
+import { send } from "../../support/leader-commands.ts";
 import type { DeployerModules } from "./deployer.ts";
 import type { Host, Life } from "./host.ts";
 
@@ -66,26 +67,32 @@ export class VolumeChecker {
     const choice = random.below(12);
     const id = random.pick(["disk/data", "disk/data", "disk/data@2", "left/files"]);
     const allowEmptyStart = (id: string) => this.#emptyStarts.set(id, (this.#emptyStarts.get(id) ?? 0) + 1);
-    if (choice < 6) this.#call(`move ${id}`, (life) => life.volumes!.call("move", id, {}));
+    if (choice < 6)
+      this.#call(`move ${id}`, (life) => send(life.volumes, "POST /volumes/:id/move", { params: { id } }));
     else if (choice < 9)
-      this.#call("scale disk", (life) => life.services!.call("scale", "disk", random.below(3), true));
+      this.#call("scale disk", (life) =>
+        send(life.services, "POST /services/:name/scale", {
+          params: { name: "disk" },
+          body: { replicas: random.below(3), leaveData: true },
+        }),
+      );
     else if (choice < 10) {
       allowEmptyStart(id);
-      this.#call(`reset ${id}`, (life) => life.volumes!.call("reset", id, {}));
+      this.#call(`reset ${id}`, (life) => send(life.volumes, "POST /volumes/:id/reset", { params: { id } }));
     } else if (choice < 11) {
       const second = "disk/data@2";
       this.#call(`remove ${second}`, async (life) => {
-        await life.volumes!.call("remove", second, { confirm: null, copy: null, forget: false });
+        await remove(life, second, {});
         allowEmptyStart(second);
         for (const lineage of this.#lineages.values()) lineage.isRemovable ||= lineage.id === second;
-        await life.volumes!.call("remove", second, { confirm: second, copy: null, forget: false });
+        await remove(life, second, { confirm: second });
       });
     } else
       this.#call(`remove a copy of ${id}`, async (life) => {
-        const copy = (await life.volumes!.call("status", id, true)).copies.find(
-          ({ cause }) => cause === "move",
-        );
-        if (copy) await life.volumes!.call("remove", id, { confirm: id, copy: copy.id, forget: false });
+        const copy = (
+          await send(life.volumes, "GET /volumes/:id", { params: { id }, query: { measure: "true" } })
+        ).copies.find(({ cause }) => cause === "move");
+        if (copy) await remove(life, id, { confirm: id, copy: String(copy.id) });
       });
     this.#checkNothingLost();
   }
@@ -189,4 +196,8 @@ export class VolumeChecker {
     const sharing = new Set(running.filter(({ id }) => id.startsWith("left/")).map(({ files }) => files));
     return sharing.size > 1 ? "left and right have different directories" : null;
   }
+}
+
+function remove(life: Life, id: string, query: object): Promise<unknown> {
+  return send(life.volumes, "DELETE /volumes/:id", { params: { id }, query });
 }

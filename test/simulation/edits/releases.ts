@@ -238,7 +238,7 @@ export class Releases {
     const send = (dryRun: boolean) => {
       const { services } = this.#world;
       const args = [specs, dryRun, pull, described, undefined, false, digests] as const;
-      return builder === "deployer" ? services.confined(grant, "deploy", args) : services.deploy(...args);
+      return builder === "deployer" ? services.within(grant).deploy(...args) : services.deploy(...args);
     };
     const lacksBuild = promotes && this.#workerHasOwnImage && file.hasWorker && !other.live!.hasWorker;
     const preview = await this.#perform(() => send(true)).catch((error: unknown) => {

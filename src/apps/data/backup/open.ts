@@ -15,12 +15,14 @@ import type { Secrets } from "../../replicas/secrets/shell/store.ts";
 import { Catalog } from "../../rollout/controller/core/catalog.ts";
 import { NotWrittenError } from "../../rollout/controller/shell/controller.ts";
 import type { OpenVolumes } from "../volumes/open.ts";
+import { backupCommands } from "./api/commands.ts";
 import { backupHostRoutes } from "./api/host-routes.ts";
 import { backupRoutes } from "./api/routes.ts";
 import { backupKeys, defaults, settingsIn } from "./core/records.ts";
 import type { BackupStatus } from "./core/views.ts";
 import type { BackupHost } from "./host/host-backups.ts";
 import { backupMetrics } from "./metrics.ts";
+import type { BackupOperations } from "./shell/operations.ts";
 import type { RepositoryModules } from "./shell/repository.ts";
 
 type Context = AppsContext & OpenVolumes & { readonly secrets: Secrets; readonly images: OpenImages };
@@ -61,6 +63,7 @@ export async function openBackups(context: Context): Promise<void> {
   const isSetUp = (): boolean => server !== null && view.registry.records.has(backupKeys.settings);
   const leader = services.addTask({
     name: "backups",
+    confine: (backups: BackupOperations, grant) => backups.within(grant),
     isNeededFor: isSetUp,
     operationKinds: ["backup", "restore"],
     async open(controller) {
@@ -86,7 +89,7 @@ export async function openBackups(context: Context): Promise<void> {
   const dump = async (snapshot: string) => {
     const { openRepository, readDump } = await import("./shell/repository.ts");
     await hostBackups();
-    const verify = (): void => void leader.call("verify", true).catch(() => {});
+    const verify = (): void => void leader.send(backupCommands.verifyAll, { body: null }).catch(() => {});
     return readDump(await openRepository(view.registry, repositoryModules), snapshot, scope.signal, verify);
   };
   const archive = async (snapshot: string) => {

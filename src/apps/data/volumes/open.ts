@@ -76,8 +76,8 @@ export function openVolumes(context: AppsContext & DeployExtensions): OpenVolume
   });
   context.security?.onRemoval?.((host) => volumes.handOver(host, context.units.view.registry));
   context.serve(
-    serveRoutes(volumeRoutes, { volumes }),
-    serveRoutes(uploadRoutes, { volumes }),
+    serveRoutes(volumeRoutes, { volumes, leader: volumes.leader }),
+    serveRoutes(uploadRoutes, { volumes, leader: volumes.leader }),
     serveRoutes(hostVolumeRoutes, {
       async serve(request, reply) {
         const { serveOperation } = await import("./host/serve.ts");

@@ -7,6 +7,7 @@ import { serversOf } from "../../../cluster/trust/security.ts";
 import { serveRoutes } from "../../../host/routes/serve-routes.ts";
 import { incarnationOf } from "../../../units/shell/incarnation.ts";
 import { type Operation, operationKeyPrefix, operationsIn } from "../../rollout/operations/core/records.ts";
+import { rebootCommands } from "./api/commands.ts";
 import { rebootRoutes } from "./api/routes.ts";
 import type { RebootContext } from "./context.ts";
 import { type Turn, turnIn, windowKey } from "./core/reboot.ts";
@@ -29,7 +30,7 @@ export function openReboots(context: RebootContext): { withMaintenance(status: S
       withMaintenance(status, {
         registry: () => units.view.registry,
         servers: () => serversOf(context),
-        drains: async () => (mayAskLeader ? leader.call("drains") : {}),
+        drains: async () => (mayAskLeader ? leader.send(rebootCommands.drains, { body: null }) : {}),
         clock,
       }),
   };

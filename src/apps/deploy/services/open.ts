@@ -1,11 +1,9 @@
 /** Connects the service controller to the rest of the agent. */
 
-import type { FastifyRequest } from "fastify";
 import { utf8 } from "../../../base/bytes.ts";
 import { ExtensionPoint } from "../../../base/extension-point.ts";
 import type { AgentContext } from "../../../cluster/context.ts";
 import { ServiceError } from "../../../cluster/records/core/service-error.ts";
-import { callerOf } from "../../../cluster/trust/api/respond.ts";
 import { serversOf } from "../../../cluster/trust/security.ts";
 import { serveRoutes } from "../../../host/routes/serve-routes.ts";
 import { networkConfigKey } from "../../../network/api/network-config.ts";
@@ -14,6 +12,7 @@ import type { UnitsModule } from "../../../units/shell/units.ts";
 import { type WorkloadSources, workloadMetrics } from "../../rollout/controller/metrics.ts";
 import type { ControllerModules } from "../../rollout/controller/shell/controller.ts";
 import type { TimelineStore } from "../../rollout/timeline/shell/store.ts";
+import { serviceCommands } from "./api/commands.ts";
 import { operationRoutes } from "./api/operation-routes.ts";
 import { serviceRoutes } from "./api/routes.ts";
 import { roleProblem } from "./core/role-constraints.ts";
@@ -69,6 +68,7 @@ export function openServices(context: Context): DeployExtensions & Services {
     secrets,
     clock,
     http,
+    format: () => units.view.registry.format,
     timeline: context.timeline,
     logger: context.logger.child({ module: "services" }),
     agentPorts: listeners.map(({ port }) => port),
@@ -100,10 +100,12 @@ export function openServices(context: Context): DeployExtensions & Services {
   security?.onRemoval?.(async (host, leavesData) => {
     const machine = (await security.hostAddresses()).find(({ name }) => name === host)?.machineId;
     if (leavesData || !machine || units.view.registry.records.size === 0) return null;
-    return services.call("removalProblem", host, machine).catch((error: unknown) => {
-      if (!(error instanceof ServiceError)) throw error;
-      return `cannot tell whether ${host} has the only copy of a volume: ${error.message}; try again, or pass --leave-data`;
-    });
+    return services
+      .send(serviceCommands.removalProblem, { body: { host, machine } })
+      .catch((error: unknown) => {
+        if (!(error instanceof ServiceError)) throw error;
+        return `cannot tell whether ${host} has the only copy of a volume: ${error.message}; try again, or pass --leave-data`;
+      });
   });
   security?.onRoleChange?.(async ({ host, role, isForced }) =>
     isForced ? null : roleProblem(host, role, units.view.registry),
@@ -118,13 +120,11 @@ export function openServices(context: Context): DeployExtensions & Services {
       return new OperationCommands(controller.operations);
     },
   });
-  const userOf = (request: FastifyRequest): string | undefined => (security ? callerOf(request) : undefined);
   context.serve(
     serveRoutes(operationRoutes, { leader: operations }),
     serveRoutes(serviceRoutes, {
       leader: services,
       events,
-      userOf,
       isAdmin: (request) => security?.roleOf(request) === "admin",
     }),
   );

@@ -19,6 +19,7 @@ import type { Secrets } from "../../replicas/secrets/shell/store.ts";
 import { recordKeys } from "../../rollout/controller/core/records.ts";
 import type { TimelineStore } from "../../rollout/timeline/shell/store.ts";
 import type { OpenIngress } from "../../traffic/ingress/open.ts";
+import { alertCommands } from "./api/commands.ts";
 import { alertRoutes } from "./api/routes.ts";
 import type { Facts } from "./core/facts.ts";
 import { alertsKey } from "./core/state.ts";
@@ -77,15 +78,17 @@ export function openAlerts(context: Context): OpenAlerts {
       });
     },
   });
+  const askProblems = () => leader.send(alertCommands.problems, { body: null });
+  const askOverview = () => leader.send(alertCommands.overview, { body: null });
   const overview = async (): Promise<Overview> => {
-    if (view.registry.format >= formats.outages) return leader.call("overview");
+    if (view.registry.format >= formats.outages) return askOverview();
     // The leader may run the previous release.
-    const known = await unlessAgentError(leader.call("overview"));
-    return known ?? { problems: (await leader.call("problems")).map(withAdvice), outages: [], planned: [] };
+    const known = await unlessAgentError(askOverview());
+    return known ?? { problems: (await askProblems()).map(withAdvice), outages: [], planned: [] };
   };
   context.serve(serveRoutes(alertRoutes, { leader, overview }));
   context.failingRoutes.provide(async () => {
-    const problems = (await leader.call("problems")).filter(({ kind }) => kind === "route-failing");
+    const problems = (await askProblems()).filter(({ kind }) => kind === "route-failing");
     return new Map(
       problems.map(withAdvice).map(({ subject, message, advice }) => [subject, `${message}; ${advice}`]),
     );
@@ -102,10 +105,7 @@ export function openAlerts(context: Context): OpenAlerts {
   return {
     async leaderProblems() {
       if (!security && view.registry.records.size === 0) return null;
-      const listed = await Promise.race([
-        unlessAgentError(leader.call("problems")),
-        sleep(clock, statusWaitMs),
-      ]);
+      const listed = await Promise.race([unlessAgentError(askProblems()), sleep(clock, statusWaitMs)]);
       if (!listed) return null;
       return listed
         .filter(isOfTheCluster)

@@ -2,6 +2,7 @@
 
 import type { AgentContext } from "../../../cluster/context.ts";
 import { serveRoutes } from "../../../host/routes/serve-routes.ts";
+import { serviceCommands } from "../../deploy/services/api/commands.ts";
 import type { AppsContext } from "../runtime/open.ts";
 import { secretRoutes } from "./routes.ts";
 import { collectSecrets, deliverSecret, deliveryPath, type SecretRequest } from "./shell/delivery.ts";
@@ -33,8 +34,8 @@ export function openSecrets({ machineId, kv, security, clock }: AgentContext): O
 export function serveSecrets(context: AppsContext & Opened): void {
   const { kv, security, secrets, valuesKey, services, serve } = context;
   const users: SecretUsers = {
-    usersOf: (name) => services.call("usersOfSecret", name),
-    roll: async (name) => (await services.call("rollSecret", name)).changes,
+    usersOf: (secret) => services.send(serviceCommands.usersOfSecret, { body: { secret } }),
+    roll: async (secret) => (await services.send(serviceCommands.rollSecret, { body: { secret } })).changes,
   };
   serve(
     serveRoutes(secretRoutes, {
@@ -42,7 +43,7 @@ export function serveSecrets(context: AppsContext & Opened): void {
       secrets,
       valuesKey,
       users,
-      checkGrant: (name, grant) => services.within(grant).call("checkSecret", name),
+      checkGrant: (secret, grant) => services.send(serviceCommands.checkSecret, { body: { secret }, grant }),
       machineOf: security?.machineOf ?? (async () => null),
     }),
   );

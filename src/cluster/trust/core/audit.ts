@@ -60,9 +60,21 @@ export function auditedFields(message: unknown): Record<string, string> {
 
 /** Either body may be JSON text. */
 export function routeDetails(requestBody: unknown, responseBody: unknown): object {
+  const { command, request: forwarded } = fieldsOf(parsed(requestBody));
+  if (typeof command !== "string" || forwarded === undefined) return bodyDetails(requestBody, responseBody);
+  // Another agent has forwarded a command to the leader.
+  const { params, body, user } = fieldsOf(forwarded);
+  return {
+    ...bodyDetails(body, responseBody),
+    ...auditedFields({ ...fieldsOf(params), user }),
+    command: command.slice(0, textMax),
+  };
+}
+
+function bodyDetails(requestBody: unknown, responseBody: unknown): object {
   const [request, response] = [parsed(requestBody), fieldsOf(parsed(responseBody))];
   const { services, args } = fieldsOf(request);
-  // The first argument of a forwarded operation is a name, or a list of services.
+  // In a forwarded method call, the first argument is a name, or a list of services.
   const named = [services, listOf(args)[0], response.changes, response.moving].flat();
   const names = named.map((each) =>
     typeof each === "string" ? each : (fieldsOf(each).name ?? fieldsOf(each).service),

@@ -16,6 +16,7 @@ import { KvError } from "../../../../src/store/state/errors.ts";
 import { registryKeys } from "../../../../src/units/core/registry.ts";
 import { put, remove, writeUnit } from "../../../../src/units/core/registry-writes.ts";
 import { hashOfUnitText, parseUnitFile } from "../../../../src/units/core/unit-file.ts";
+import { commandOf } from "../../../support/leader-commands.ts";
 import { servicesWorld, spec } from "../../../support/services-world.ts";
 
 const storedState = ({ view }, name) => JSON.parse(view.registry.records.get(`state/${name}`).value);
@@ -170,12 +171,12 @@ test("a full store holds up the controller only if records must change, and comm
   const world = await servicesWorld(t);
   await world.deploy(spec("web"));
   const list = () => {
-    const commands = new LeaderCommands("services", {});
+    const commands = new LeaderCommands({ name: "services" }, {});
     commands.lead(
       world.controller(),
       () => new Operations(world.controller(), { clock: world.clock, secrets: world.store }),
     );
-    return commands.perform({ operation: "list", args: [] });
+    return commands.run(commandOf("GET /services"), {});
   };
   const stored = (changes) =>
     put(storeKey("state/web"), JSON.stringify({ ...storedState(world, "web"), ...changes }));

@@ -2,7 +2,6 @@
 
 import type { Readable } from "node:stream";
 import { ServiceError } from "../../../../cluster/records/core/service-error.ts";
-import { connectionUser } from "../../../../host/connections/connection-user.ts";
 import {
   admins,
   deployers,
@@ -23,7 +22,7 @@ import {
   where,
 } from "../../../../host/routes/schema/schema.ts";
 import { serviceErrors, withoutBody } from "../../../rollout/controller/api/errors.ts";
-import { forwardingRoute } from "../../../rollout/controller/api/forwarding.ts";
+import { withForwarding } from "../../../rollout/controller/api/forwarding.ts";
 import { closed } from "../../../rollout/controller/api/schemas.ts";
 import type { LeaderCommands } from "../../../rollout/controller/shell/leader-commands.ts";
 import { operationId, waitOf, waitQuery } from "../../../rollout/operations/api/schemas.ts";
@@ -31,6 +30,7 @@ import { volumeNote } from "../../volumes/api/notes.ts";
 import { sendArchive } from "../../volumes/api/routes.ts";
 import { removalMax } from "../core/removal.ts";
 import type { BackupOperations } from "../shell/operations.ts";
+import { backupCommands } from "./commands.ts";
 import * as schemas from "./schemas.ts";
 
 export interface BackupRoutesModules {
@@ -40,7 +40,7 @@ export interface BackupRoutesModules {
   readonly archive: (snapshot: string) => Promise<Readable>;
 }
 
-const route = routesWith<BackupRoutesModules>();
+const route = routesWith<BackupRoutesModules, BackupOperations>();
 const bodyLimit = 64 * 1024;
 
 const reading = { roles: viewers, permission: readsUnits };
@@ -53,18 +53,13 @@ export const backupRoutes = {
   ...serviceErrors,
   onError: (reply, error) =>
     serviceErrors.onError(reply, withoutBody(error, "a JSON object of at most 64 KiB")),
-  confine: ({ leader }, grant) => ({
-    leader: {
-      call: (operation: string, ...args: unknown[]) => leader.call("confined", grant, operation, args),
-    } as typeof leader,
-  }),
-  routes: [
+  routes: withForwarding("backups", { bodyLimit: 2 * bodyLimit, commands: backupCommands }, [
     route("GET /argosy/v1/backup", {
       summary: "Get the backup settings and the state of each volume's backups",
       ...reading,
       dashboard: {},
       response: schemas.status,
-      handle: (_request, { leader }) => leader.call("status"),
+      onLeader: (_request, backups) => backups.status(),
     }),
     route("PUT /argosy/v1/backup", {
       summary: "Start setting up backups",
@@ -76,7 +71,7 @@ export const backupRoutes = {
       response: schemas.job,
       errors: { 409: "The recovery key has not been saved" },
       event: () => "backups set up",
-      handle: ({ body }, { leader }) => leader.call("setUp", body),
+      onLeader: ({ body }, backups) => backups.setUp(body),
     }),
     route("DELETE /argosy/v1/backup/schedule", {
       summary: "Disable scheduled backups",
@@ -84,7 +79,8 @@ export const backupRoutes = {
       response: schemas.status,
       errors: { 409: "Backups are not set up" },
       event: () => "scheduled backups disabled",
-      handle: (_request, { leader }) => leader.call("disable"),
+      effect: "idempotent",
+      onLeader: (_request, backups) => backups.disable(),
     }),
     route("GET /argosy/v1/backup/jobs/:id", {
       summary: "Get the progress and result of a backup job",
@@ -94,10 +90,9 @@ export const backupRoutes = {
       query: waitQuery,
       response: schemas.job,
       errors: { 404: "The leader has changed, or the job ended long ago" },
-      handle: ({ params, query }, { leader }) =>
-        query.after === undefined
-          ? leader.call("job", params.id)
-          : leader.call("watch", params.id, waitOf(query)),
+      isLongPoll: true,
+      onLeader: ({ params, query }, backups) =>
+        query.after === undefined ? backups.job(params.id) : backups.watch(params.id, waitOf(query)),
     }),
     route("POST /argosy/v1/backup/list", {
       summary: "Start listing the backups in the repository",
@@ -107,21 +102,21 @@ export const backupRoutes = {
       dashboard: { fields: ["volume"] },
       body: closed({ volume: optional(text("db/data")) }, {}),
       event: null,
-      handle: ({ body }, { leader }) => leader.call("list", body.volume ?? null),
+      effect: "read",
+      onLeader: ({ body }, backups) => backups.list(body.volume ?? null),
     }),
     route("POST /argosy/v1/backup/run", {
       summary: "Start backing up all volumes and the store",
       ...starting,
       event: () => "backup of the cluster started",
-      handle: ({ raw }, { leader }) => leader.call("run", connectionUser(raw.socket)),
+      onLeader: ({ user }, backups) => backups.run(user),
     }),
     route("POST /argosy/v1/projects/:name/backup", {
       summary: "Start backing up the volumes of a project",
       ...starting,
       roles: deployers,
       event: ({ params }) => ({ project: params.name, message: "backup started" }),
-      handle: ({ params, raw }, { leader }) =>
-        leader.call("backUpProject", params.name, connectionUser(raw.socket)),
+      onLeader: ({ params, user }, backups) => backups.backUpProject(params.name, user),
     }),
     route("POST /argosy/v1/backup/remove", {
       summary: "Start deleting the backups of volumes that no longer exist",
@@ -139,21 +134,21 @@ export const backupRoutes = {
         { subject: "pr-*", snapshots: [] },
       ),
       event: () => "deletion of backups started",
-      handle: ({ body }, { leader }) => leader.call("remove", body.subject, body.snapshots),
+      onLeader: ({ body }, backups) => backups.remove(body.subject, body.snapshots),
     }),
     route("POST /argosy/v1/backup/verify", {
       summary: "Start verifying the repository",
       ...starting,
       body: closed({ all: optional(flag(false, "Read all data instead of the next part")) }, {}),
       event: () => "verification of the backups started",
-      handle: ({ body }, { leader }) => leader.call("verify", body.all ?? false),
+      onLeader: ({ body }, backups) => backups.verify(body.all ?? false),
     }),
     route("POST /argosy/v1/backup/restore", {
       summary: "Start restoring every volume whose host is down or whose directory is missing",
       ...starting,
       body: closed({ at }, {}),
       event: () => "restore of all lost volumes started",
-      handle: ({ body, raw }, { leader }) => leader.call("restoreAll", body, connectionUser(raw.socket)),
+      onLeader: ({ body, user }, backups) => backups.restoreAll(body, user),
     }),
     route("POST /argosy/v1/backup/restore-service", {
       summary: "Start restoring all members of a database together",
@@ -178,14 +173,14 @@ export const backupRoutes = {
       response: object({ operation: operationId }),
       errors,
       event: ({ body }) => ({ service: body.service, message: "restore started" }),
-      handle: ({ body, raw }, { leader }) => leader.call("restoreService", body, connectionUser(raw.socket)),
+      onLeader: ({ body, user }, backups) => backups.restoreService(body, user),
     }),
     route("GET /argosy/v1/backup/load-errors/:id", {
       summary: "Get the standard error of the command with which an operation loaded a dump",
       description: "It may quote data, so it is not stored. It is null after a change of leader.",
       roles: operators,
       response: object({ errors: nullable(text('ERROR:  role "app" already exists')) }),
-      handle: ({ params }, { leader }) => leader.call("loadErrors", Number(params.id)),
+      onLeader: ({ params }, backups) => backups.loadErrors(Number(params.id)),
     }),
     route("GET /argosy/v1/backup/dumps/:snapshot", {
       summary: "Read the output of a backup command",
@@ -224,7 +219,7 @@ export const backupRoutes = {
       ...starting,
       roles: deployers,
       event: ({ params }) => volumeNote("backup", [params.id]),
-      handle: ({ params, raw }, { leader }) => leader.call("backUp", params.id, connectionUser(raw.socket)),
+      onLeader: ({ params, user }, backups) => backups.backUp(params.id, user),
     }),
     route("POST /argosy/v1/volumes/:id/restore", {
       summary: "Start restoring a volume, with the other volumes of its replica",
@@ -245,12 +240,7 @@ export const backupRoutes = {
         { to: "h2" },
       ),
       event: ({ params }) => volumeNote("restore", [params.id]),
-      handle: ({ params, body, raw }, { leader }) =>
-        leader.call("restore", params.id, body, connectionUser(raw.socket)),
+      onLeader: ({ params, body, user }, backups) => backups.restore(params.id, body, user),
     }),
-    forwardingRoute("backups", {
-      bodyLimit: 2 * bodyLimit,
-      commands: ({ leader }: BackupRoutesModules) => leader,
-    }),
-  ],
+  ]),
 } satisfies RouteGroup<BackupRoutesModules>;

@@ -9,7 +9,7 @@ import type { Catalog } from "../../../rollout/controller/core/catalog.ts";
 import { isActive, type Operation } from "../../../rollout/operations/core/records.ts";
 import type { Wait } from "../../../rollout/operations/shell/changes.ts";
 import type { OperationRunner, RunningOperation } from "../../../rollout/operations/shell/runner.ts";
-import { assertProject, forbidden, hasProject, projectOfVolume } from "../../../spec/model/grant.ts";
+import { assertProject, hasProject, projectOfVolume } from "../../../spec/model/grant.ts";
 import { projectOf, resolveName } from "../../../spec/model/names.ts";
 import { isHostPath, type Volume, volumeId } from "../../../spec/model/volumes.ts";
 import { findVolume, groupOf, isLive, matchingVolume, writersOf } from "../../volumes/core/groups.ts";
@@ -116,18 +116,22 @@ export class BackupOperations {
     });
   }
 
-  /** Runs a command of a deployer. */
-  async confined(grant: Grant, operation: string, args: readonly unknown[]): Promise<unknown> {
-    const [subject, second] = args as [string, never];
-    if (operation === "list") return this.list(subject, grant);
-    if (operation === "backUp") return this.backUp(subject, second, grant);
-    if (operation === "backUpProject") return this.backUpProject(subject, second, grant);
-    if (operation !== "job" && operation !== "watch") throw forbidden("this command needs the operator role");
-    const found = this.#runner.find(Number(subject));
-    // The ID of a job in memory is random, and only its caller knows it.
-    if (found && !(found.grant && hasProject(grant, found.project ?? defaultProject)))
-      throw new ServiceError("services.not-found", "backup job not found; see agent operation list");
-    return this.watch(subject, second ?? {});
+  /** The commands that a deployer may run. */
+  within(grant: Grant): Pick<BackupOperations, "list" | "backUp" | "backUpProject" | "job" | "watch"> {
+    const watch = async (id: string, wait: Wait): Promise<JobView> => {
+      const found = this.#runner.find(Number(id));
+      // The ID of a job in memory is random, and only its caller knows it.
+      if (found && !(found.grant && hasProject(grant, found.project ?? defaultProject)))
+        throw new ServiceError("services.not-found", "backup job not found; see agent operation list");
+      return this.watch(id, wait);
+    };
+    return {
+      list: (volume) => this.list(volume, grant),
+      backUp: (volume, user) => this.backUp(volume, user, grant),
+      backUpProject: (project, user) => this.backUpProject(project, user, grant),
+      job: (id) => watch(id, {}),
+      watch,
+    };
   }
 
   async remove(subject: string, snapshots: readonly string[]): Promise<JobView> {

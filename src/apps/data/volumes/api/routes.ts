@@ -3,7 +3,6 @@
 import { Readable } from "node:stream";
 import type { FastifyReply } from "fastify";
 import { ServiceError } from "../../../../cluster/records/core/service-error.ts";
-import { connectionUser, grantOf } from "../../../../host/connections/connection-user.ts";
 import {
   deployers,
   type Grant,
@@ -23,21 +22,24 @@ import {
   where,
 } from "../../../../host/routes/schema/schema.ts";
 import { serviceErrors } from "../../../rollout/controller/api/errors.ts";
-import { forwardingRoute } from "../../../rollout/controller/api/forwarding.ts";
+import { withForwarding } from "../../../rollout/controller/api/forwarding.ts";
 import { closed, force } from "../../../rollout/controller/api/schemas.ts";
 import { operationId } from "../../../rollout/operations/api/schemas.ts";
 import { assertDeletesData, assertProject, hasProject, projectOfVolume } from "../../../spec/model/grant.ts";
 import { projectOf } from "../../../spec/model/names.ts";
 import type { VolumeView } from "../core/views.ts";
 import type { VolumeAccess } from "../shell/access.ts";
+import type { VolumeOperations } from "../shell/operations.ts";
+import { volumeCommands } from "./commands.ts";
 import { volumeNote } from "./notes.ts";
 import * as schemas from "./schemas.ts";
 
 interface Modules {
   readonly volumes: VolumeAccess;
+  readonly leader: VolumeAccess["leader"];
 }
 
-const route = routesWith<Modules>();
+const route = routesWith<Modules, VolumeOperations>();
 const tarType = "application/x-tar";
 
 const errors = { 404: "Not found", 409: "The current state does not allow the change" };
@@ -50,15 +52,14 @@ const copy = where(optional(integer(1, "A kept copy, instead of the volume itsel
 export const volumeRoutes = {
   tag: "Volumes",
   ...serviceErrors,
-  routes: [
+  routes: withForwarding("volumes", { bodyLimit: 16_384, commands: volumeCommands }, [
     route("GET /argosy/v1/volumes", {
       summary: "List volumes",
       ...reading,
       dashboard: {},
       ...pageOf("volumes", schemas.volume, ({ id }) => id),
-      async handle(request, { volumes }) {
-        const grant = grantOf(request);
-        const all = (await volumes.leader.call("list")).volumes;
+      async onLeader({ grant }, volumes) {
+        const all = (await volumes.list()).volumes;
         return {
           volumes: all
             .filter(({ id }) => hasProject(grant, projectOfVolume(id)))
@@ -72,23 +73,18 @@ export const volumeRoutes = {
       query: { measure: optional(flag(false, "Measure its size first, for up to five seconds")) },
       response: schemas.volume,
       errors: { 404: errors[404] },
-      handle: async (request, { volumes }) =>
-        viewFor(
-          grantOf(request),
-          await volumes.leader.call(
-            "status",
-            await grantedId(request, volumes),
-            request.query.measure === "true",
-          ),
-        ),
+      async onLeader({ params, query, grant }, volumes) {
+        const id = await grantedId(params.id, grant, volumes);
+        return viewFor(grant, await volumes.status(id, query.measure === "true"));
+      },
     }),
     route("GET /argosy/v1/volumes/:id/restore-points", {
       summary: "List and measure a volume's snapshots and kept copies",
       ...reading,
       response: schemas.restorePoints,
       errors,
-      handle: async (request, { volumes }) =>
-        volumes.leader.call("restorePoints", await grantedId(request, volumes)),
+      onLeader: async ({ params, grant }, volumes) =>
+        volumes.restorePoints(await grantedId(params.id, grant, volumes)),
     }),
     route("POST /argosy/v1/volumes/:id/move", {
       summary: "Start moving a volume and its replica to another host",
@@ -104,8 +100,7 @@ export const volumeRoutes = {
       ),
       hasDryRun: true,
       event: (_request, { volumes }) => volumeNote("move", volumes),
-      handle: ({ params, body, raw }, { volumes }) =>
-        volumes.leader.call("move", params.id, body, connectionUser(raw.socket)),
+      onLeader: ({ params, body, user }, volumes) => volumes.move(params.id, body, user),
     }),
     route("POST /argosy/v1/volumes/:id/reset", {
       summary: "Start replacing a volume with an empty one",
@@ -114,8 +109,7 @@ export const volumeRoutes = {
       body: closed({ to, dryRun }, { to: "h2" }),
       hasDryRun: true,
       event: (_request, { volumes }) => volumeNote("reset", volumes),
-      handle: ({ params, body, raw }, { volumes }) =>
-        volumes.leader.call("reset", params.id, body, connectionUser(raw.socket)),
+      onLeader: ({ params, body, user }, volumes) => volumes.reset(params.id, body, user),
     }),
     route("POST /argosy/v1/volumes/:id/revert", {
       summary: "Start replacing a volume with one of its kept copies",
@@ -128,8 +122,7 @@ export const volumeRoutes = {
       ),
       hasDryRun: true,
       event: (_request, { volumes }) => volumeNote("revert", volumes),
-      handle: ({ params, body, raw }, { volumes }) =>
-        volumes.leader.call("revert", params.id, body.copy, body, connectionUser(raw.socket)),
+      onLeader: ({ params, body, user }, volumes) => volumes.revert(params.id, body.copy, body, user),
     }),
     route("POST /argosy/v1/volumes/:id/promote", {
       summary: "Start a project's services on its standby",
@@ -146,8 +139,7 @@ export const volumeRoutes = {
       ),
       hasDryRun: true,
       event: (_request, { volumes }) => volumeNote("promotion", volumes),
-      handle: ({ params, body, raw }, { volumes }) =>
-        volumes.leader.call("promote", params.id, body, connectionUser(raw.socket)),
+      onLeader: ({ params, body, user }, volumes) => volumes.promote(params.id, body, user),
     }),
     route("POST /argosy/v1/volumes/:id/import", {
       summary: "Start replacing a volume's files, or creating the volume",
@@ -157,8 +149,7 @@ export const volumeRoutes = {
       body: closed({ to, dryRun }, { to: "h2" }),
       hasDryRun: true,
       event: (_request, { volumes }) => volumeNote("import", volumes),
-      handle: ({ params, body, raw }, { volumes }) =>
-        volumes.leader.call("import", params.id, body, connectionUser(raw.socket)),
+      onLeader: ({ params, body, user }, volumes) => volumes.import(params.id, body, user),
     }),
     route("GET /argosy/v1/volumes/:id/archive", {
       summary: "Export a volume as a tar archive",
@@ -211,20 +202,14 @@ export const volumeRoutes = {
       },
       event: ({ query }, { volumes }) =>
         volumeNote(query.copy === undefined ? "removal" : "removal of a kept copy", volumes),
-      async handle(request, { volumes }) {
-        const { query } = request;
-        assertDeletesData(grantOf(request));
-        return volumes.leader.call(
-          "remove",
-          await grantedId(request, volumes),
-          {
-            confirm: query.confirm ?? null,
-            copy: query.copy ? Number(query.copy) : null,
-            forget: query.forget === "true",
-          },
-          connectionUser(request.raw.socket),
-          grantOf(request),
-        );
+      async onLeader({ params, query, user, grant }, volumes) {
+        assertDeletesData(grant);
+        const options = {
+          confirm: query.confirm ?? null,
+          copy: query.copy ? Number(query.copy) : null,
+          forget: query.forget === "true",
+        };
+        return volumes.remove(await grantedId(params.id, grant, volumes), options, user, grant);
       },
     }),
     route("POST /argosy/v1/machines/:id/drain", {
@@ -235,14 +220,9 @@ export const volumeRoutes = {
       response: object({ operation: operationId }),
       errors,
       event: ({ params }) => `drain of the machine ${params.id} started`,
-      handle: ({ params, body, raw }, { volumes }) =>
-        volumes.leader.call("drain", params.id, body.force === true, connectionUser(raw.socket)),
+      onLeader: ({ params, body, user }, volumes) => volumes.drain(params.id, body.force === true, user),
     }),
-    forwardingRoute("volumes", {
-      bodyLimit: 16_384,
-      commands: ({ volumes }: Modules) => volumes.leader,
-    }),
-  ],
+  ]),
 } satisfies RouteGroup<Modules>;
 
 export const uploadRoutes = {
@@ -271,14 +251,14 @@ export const uploadRoutes = {
 } satisfies RouteGroup<Modules>;
 
 async function grantedId(
-  request: { readonly params: { readonly id: string } },
-  { leader }: VolumeAccess,
+  typed: string,
+  grant: Grant | undefined,
+  volumes: VolumeOperations,
 ): Promise<string> {
-  const [typed, grant] = [request.params.id, grantOf(request)];
   if (!grant) return typed;
   assertProject(grant, projectOfVolume(typed), `the volume ID ${typed}`);
   // The name of a service can also stand for the owner of a volume that it mounts.
-  const { id } = await leader.call("status", typed, false);
+  const { id } = await volumes.status(typed, false);
   assertProject(grant, projectOfVolume(id), `the volume ${typed}`);
   return id;
 }

@@ -27,6 +27,7 @@ import type { LeaderCommands } from "../../../rollout/controller/shell/leader-co
 import { isActive, type Operation, operationKeyPrefix } from "../../../rollout/operations/core/records.ts";
 import { handoverMs } from "../../../spec/model/standby.ts";
 import { type Volume, volumeKeyPrefix } from "../../../spec/model/volumes.ts";
+import { volumeCommands } from "../api/commands.ts";
 import type { Archives, DownloadRequest } from "./archives.ts";
 import type { VolumeOperations } from "./operations.ts";
 import type { VolumeHosts } from "./ports.ts";
@@ -95,7 +96,7 @@ export class VolumeAccess {
       `${host} has writes that its standby lacks, and cannot hand them over: ${cause}; try again, or pass --force to lose them`;
     try {
       for (const end = clock.now() + handoverMs; ; await sleep(clock, handoverPollMs)) {
-        const waitsFor = await this.leader.call("handOver", host);
+        const waitsFor = await this.leader.send(volumeCommands.handOver, { body: { host } });
         if (waitsFor === null) return null;
         if (clock.now() > end) return refusal(`${waitsFor}. It stays drained`);
       }

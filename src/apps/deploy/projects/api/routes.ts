@@ -1,6 +1,5 @@
 /** The routes of whole projects. */
 
-import type { FastifyRequest } from "fastify";
 import { ServiceError } from "../../../../cluster/records/core/service-error.ts";
 import { deployers, operators, projectViewers, readsUnits } from "../../../../host/routes/core/access.ts";
 import { type RouteGroup, routesWith } from "../../../../host/routes/route.ts";
@@ -20,6 +19,7 @@ import {
   view,
 } from "../../../../host/routes/schema/schema.ts";
 import { serviceErrors } from "../../../rollout/controller/api/errors.ts";
+import { withForwarding } from "../../../rollout/controller/api/forwarding.ts";
 import {
   changed,
   closed,
@@ -41,10 +41,9 @@ import type { ProjectCommands } from "../shell/commands.ts";
 
 interface Modules {
   readonly leader: LeaderCommands<ProjectCommands>;
-  readonly userOf: (request: FastifyRequest) => string | undefined;
 }
 
-const route = routesWith<Modules>();
+const route = routesWith<Modules, ProjectCommands>();
 const reading = { roles: projectViewers, permission: readsUnits };
 const changing = {
   roles: deployers,
@@ -107,14 +106,13 @@ const hostLoss = view<HostLoss>("HostLoss", {
 export const projectRoutes = {
   tag: "Services",
   ...serviceErrors,
-  confine: ({ leader }, grant) => ({ leader: leader.within(grant) }),
-  routes: [
+  routes: withForwarding("projects", { bodyLimit: 2 * 2 ** 20 }, [
     route("GET /argosy/v1/projects", {
       summary: "List the projects and their health",
       ...reading,
       dashboard: {},
       ...pageOf("projects", view<ProjectSummary>("ProjectSummary", summary), (each) => each.name),
-      handle: (_request, { leader }) => leader.call("projects"),
+      onLeader: (_request, projects) => projects.projects(),
     }),
     route("GET /argosy/v1/projects/:name", {
       summary: "Get a project, its earlier deploys, and what the loss of each host would do to it",
@@ -156,7 +154,7 @@ export const projectRoutes = {
         ...releaseList,
       }),
       errors: { 404: "Not found" },
-      handle: ({ params }, { leader }) => leader.call("project", params.name),
+      onLeader: ({ params }, projects) => projects.project(params.name),
     }),
     route("PUT /argosy/v1/projects/:name/state", {
       summary: "Stop or start a project in the order of its dependencies",
@@ -166,15 +164,14 @@ export const projectRoutes = {
         project: params.name,
         message: body.stopped ? "project stopped" : "project started",
       }),
-      handle: (request, { leader, userOf }) =>
-        leader.call("switchProject", request.params.name, request.body.stopped, userOf(request)),
+      onLeader: ({ params, body, user }, projects) => projects.switchProject(params.name, body.stopped, user),
     }),
     route("GET /argosy/v1/projects/:name/rollback", {
       summary: "List the secrets that have changed since the deploy to which a project's rollback returns",
       ...reading,
       response: rollbackPreview,
       errors: changing.errors,
-      handle: ({ params }, { leader }) => leader.call("previewProjectRollback", params.name),
+      onLeader: ({ params }, projects) => projects.previewProjectRollback(params.name),
     }),
     route("POST /argosy/v1/projects/:name/rollback", {
       summary: "Cancel a project's rollouts, or undo its last deploy",
@@ -182,11 +179,10 @@ export const projectRoutes = {
       ...changing,
       body: closed({ force, keepSecrets, startEmpty }, {}),
       event: ({ params }) => ({ project: params.name, message: "project rolled back" }),
-      handle(request, { leader, userOf }) {
-        const { name: project } = request.params;
-        const { force = false, keepSecrets = true, startEmpty } = request.body;
-        const command = keepSecrets ? "rollbackProjectWithSecrets" : "rollbackProject";
-        return leader.call(command, project, force, userOf(request), startEmpty);
+      onLeader({ params, body, user }, projects) {
+        const { force = false, keepSecrets = true, startEmpty } = body;
+        if (keepSecrets) return projects.rollbackProjectWithSecrets(params.name, force, user, startEmpty);
+        return projects.rollbackProject(params.name, force, user, startEmpty);
       },
     }),
     route("POST /argosy/v1/projects/:name/releases/rollback", {
@@ -202,13 +198,12 @@ export const projectRoutes = {
       ),
       event: ({ params }, { changes }) =>
         changes.length > 0 ? { project: params.name, message: "project rolled back" } : [],
-      handle(request, { leader, userOf }) {
-        const { to, force = false, keepSecrets = true, startEmpty } = request.body;
+      onLeader({ params, body, user }, projects) {
+        const { to, force = false, keepSecrets = true, startEmpty } = body;
         const options = { to, force, keepsSecrets: keepSecrets, leavesData: startEmpty };
-        const { name: project } = request.params;
-        if (!request.body.dryRun) return leader.call("rollbackRelease", project, options, userOf(request));
+        if (!body.dryRun) return projects.rollbackRelease(params.name, options, user);
         if (to === undefined) throw new ServiceError("services.invalid", '"dryRun" needs "to"');
-        return leader.call("planReleaseRollback", project, to, options);
+        return projects.planReleaseRollback(params.name, to, options);
       },
     }),
     route("POST /argosy/v1/projects/:name/releases", {
@@ -223,14 +218,8 @@ export const projectRoutes = {
         { failure: "build" },
       ),
       event: () => [],
-      handle: (request, { leader, userOf }) =>
-        leader.call(
-          "recordFailedRelease",
-          request.params.name,
-          request.body.failure,
-          request.body.release,
-          userOf(request),
-        ),
+      onLeader: ({ params, body, user }, projects) =>
+        projects.recordFailedRelease(params.name, body.failure, body.release, user),
     }),
     route("POST /argosy/v1/projects/:name/drills", {
       summary: "Start a project's services on a snapshot on its standby, cut off from everything else",
@@ -242,8 +231,8 @@ export const projectRoutes = {
         {},
       ),
       event: () => [],
-      handle: (request, { leader, userOf }) =>
-        leader.call("drillProject", request.params.name, request.body.everyMs ?? null, userOf(request)),
+      onLeader: ({ params, body, user }, projects) =>
+        projects.drillProject(params.name, body.everyMs ?? null, user),
     }),
     route("DELETE /argosy/v1/projects/:name", {
       summary: "Start removing a project",
@@ -257,11 +246,11 @@ export const projectRoutes = {
         project: params.name,
         message: query.volumes === "true" ? "project removed with its data" : "project removed",
       }),
-      handle(request, { leader, userOf }) {
-        const { volumes, confirm, forget } = request.query;
+      onLeader({ params, query, user }, projects) {
+        const { volumes, confirm, forget } = query;
         const options = { volumes: volumes === "true", confirm, forget: forget === "true" };
-        return leader.call("removeProject", request.params.name, options, userOf(request));
+        return projects.removeProject(params.name, options, user);
       },
     }),
-  ],
+  ]),
 } satisfies RouteGroup<Modules>;

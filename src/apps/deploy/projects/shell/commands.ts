@@ -1,4 +1,4 @@
-/** The commands on projects, as other agents forward them to the leader: by name, with positional arguments. */
+/** The commands on projects, as the leader performs them. */
 import type { Grant } from "../../../../host/routes/core/access.ts";
 import type { DeployResponse } from "../../../rollout/controller/core/views/views.ts";
 import type { Controller } from "../../../rollout/controller/shell/controller.ts";
@@ -16,24 +16,10 @@ import { ProjectProcedures } from "./procedures.ts";
 import { Projects, type RemovalOptions, type RollbackOptions } from "./projects.ts";
 import { Surveys } from "./survey.ts";
 
-const projectCommandNames = [
-  "projects",
-  "project",
-  "switchProject",
-  "removeProject",
-  "rollbackProject",
-  "rollbackProjectWithSecrets",
-  "rollbackRelease",
-  "planReleaseRollback",
-  "previewProjectRollback",
-  "recordFailedRelease",
-  "drillProject",
-] as const;
-
 export function projectTask(ports: OperationPorts): LeaderTask<ProjectCommands> {
   return {
-    name: "services",
-    serviceCommands: projectCommandNames,
+    name: "projects",
+    confine: (projects, grant) => projects.within(grant),
     isNeededAtStart: async () => true,
     open: (controller) => leadProjects(controller, ports),
   };
@@ -67,11 +53,9 @@ export class ProjectCommands {
     this.#projects = new Projects(controller, ports, grant, surveys);
   }
 
-  async confined(grant: Grant, operation: string, args: readonly unknown[]): Promise<unknown> {
-    const command = projectCommandNames.find((each) => each === operation);
-    if (!command) throw forbidden("this command needs the operator role");
-    const commands = new ProjectCommands(this.#controller, this.#ports, grant, this.#surveys);
-    return Reflect.apply(commands[command], commands, args);
+  /** The commands as a deployer may run them. */
+  within(grant: Grant): ProjectCommands {
+    return new ProjectCommands(this.#controller, this.#ports, grant, this.#surveys);
   }
 
   async projects(): Promise<{ projects: ProjectSummary[] }> {

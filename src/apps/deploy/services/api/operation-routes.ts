@@ -1,10 +1,8 @@
-/** The routes that list, follow and cancel operations of every kind. */
-import { grantOf } from "../../../../host/connections/connection-user.ts";
 import { deployers, projectViewers, readsUnits } from "../../../../host/routes/core/access.ts";
 import { type RouteGroup, routesWith } from "../../../../host/routes/route.ts";
 import { pageOf } from "../../../../host/routes/schema/pages.ts";
 import { serviceErrors } from "../../../rollout/controller/api/errors.ts";
-import { forwardingRoute } from "../../../rollout/controller/api/forwarding.ts";
+import { withForwarding } from "../../../rollout/controller/api/forwarding.ts";
 import type { LeaderCommands } from "../../../rollout/controller/shell/leader-commands.ts";
 import { operation, operationSummary, waitOf, waitQuery } from "../../../rollout/operations/api/schemas.ts";
 import type { OperationCommands } from "../../../rollout/operations/shell/commands.ts";
@@ -13,19 +11,19 @@ interface Modules {
   readonly leader: LeaderCommands<OperationCommands>;
 }
 
-const route = routesWith<Modules>();
+const route = routesWith<Modules, OperationCommands>();
 const reading = { roles: projectViewers, permission: readsUnits };
 
 export const operationRoutes = {
   tag: "Services",
   ...serviceErrors,
-  routes: [
+  routes: withForwarding("operations", { bodyLimit: 65_536 }, [
     route("GET /argosy/v1/operations", {
       summary: "List the running and recent operations, newest first",
       ...reading,
       dashboard: {},
       ...pageOf("operations", operationSummary, ({ id }) => String(9e15 - id)),
-      handle: (request, { leader }) => leader.call("list", grantOf(request)),
+      onLeader: ({ grant }, operations) => operations.list(grant),
     }),
     route("GET /argosy/v1/operations/:id", {
       summary: "Get an operation, or wait for it to change",
@@ -34,8 +32,9 @@ export const operationRoutes = {
       query: waitQuery,
       response: operation,
       errors: { 404: "Not found", 429: "Too many clients are waiting" },
-      handle: (request, { leader }) =>
-        leader.call("watch", Number(request.params.id), waitOf(request.query), grantOf(request)),
+      isLongPoll: true,
+      onLeader: ({ params, query, grant }, operations) =>
+        operations.watch(Number(params.id), waitOf(query), grant),
     }),
     route("POST /argosy/v1/operations/:id/cancel", {
       summary: "Cancel an operation",
@@ -48,8 +47,7 @@ export const operationRoutes = {
         message: `${kind} of ${subject} cancelled`,
         ...(project && { project }),
       }),
-      handle: (request, { leader }) => leader.call("cancel", Number(request.params.id), grantOf(request)),
+      onLeader: ({ params, grant }, operations) => operations.cancel(Number(params.id), grant),
     }),
-    forwardingRoute("operations", { bodyLimit: 65_536, commands: ({ leader }: Modules) => leader }),
-  ],
+  ]),
 } satisfies RouteGroup<Modules>;

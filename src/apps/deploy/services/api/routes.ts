@@ -2,10 +2,9 @@
 
 import type { FastifyRequest } from "fastify";
 import { ServiceError } from "../../../../cluster/records/core/service-error.ts";
-import { hidesValues } from "../../../../host/connections/connection-user.ts";
+import { grantOf } from "../../../../host/connections/connection-user.ts";
 import {
   deployers,
-  type Grant,
   operators,
   projectViewers,
   readsUnits,
@@ -27,7 +26,7 @@ import {
   where,
 } from "../../../../host/routes/schema/schema.ts";
 import { serviceErrors } from "../../../rollout/controller/api/errors.ts";
-import { forwardingRoute } from "../../../rollout/controller/api/forwarding.ts";
+import { withForwarding } from "../../../rollout/controller/api/forwarding.ts";
 import * as schemas from "../../../rollout/controller/api/schemas.ts";
 import type { ServiceStatus } from "../../../rollout/controller/core/views/views.ts";
 import { cursor, waitOf, waitQuery, wholeNumber } from "../../../rollout/operations/api/schemas.ts";
@@ -36,18 +35,17 @@ import { specWithHiddenValues } from "../../../spec/model/hidden-values.ts";
 import { serviceLimits } from "../../../spec/model/spec.ts";
 import type { EventFeed } from "../shell/event-feed.ts";
 import type { LeaderAccess } from "../shell/leader-access.ts";
+import type { Operations } from "../shell/operations.ts";
+import { serviceCommands } from "./commands.ts";
 import { serviceNotes } from "./notes.ts";
 
 interface Modules {
   readonly leader: LeaderAccess;
   readonly events: EventFeed;
-  readonly grant?: Grant;
-  /** Undefined unless the cluster was created by `agent init`. */
-  readonly userOf: (request: FastifyRequest) => string | undefined;
   readonly isAdmin: (request: FastifyRequest) => boolean;
 }
 
-const route = routesWith<Modules>();
+const route = routesWith<Modules, Operations>();
 const { closed, force, name, version } = schemas;
 
 const bodyLimit = 2 * fileLimits.deployBytes;
@@ -76,8 +74,7 @@ function withoutSurplusSpares(status: ServiceStatus): ServiceStatus {
 export const serviceRoutes = {
   tag: "Services",
   ...serviceErrors,
-  confine: ({ leader }, grant) => ({ leader: leader.within(grant), grant }),
-  routes: [
+  routes: withForwarding("services", { bodyLimit, commands: serviceCommands }, [
     route("POST /argosy/v1/deploys", {
       summary: "Create or update services",
       description: "Returns when the rollout has started. Absent fields take their defaults.",
@@ -110,9 +107,11 @@ export const serviceRoutes = {
         serviceNotes(response, ({ action, version }) =>
           action === "scale" ? "scaled in a deploy" : `deploy of version ${version} started`,
         ),
-      handle(request, { leader, userOf }) {
-        const { services, dryRun = false, pull = {}, application, force, digests } = request.body;
-        return leader.call("deploy", services, dryRun, pull, application, userOf(request), force, digests);
+      // It may have to wait for a registry, and then ask the hosts. It is not idempotent: after a rollback, it would run its jobs again.
+      timeoutMs: 40_000,
+      onLeader({ body, user }, operations) {
+        const { services, dryRun = false, pull = {}, application, force, digests } = body;
+        return operations.deploy(services, dryRun, pull, application, user, force, digests);
       },
     }),
     route("GET /argosy/v1/services", {
@@ -120,7 +119,7 @@ export const serviceRoutes = {
       ...reading,
       dashboard: {},
       ...pageOf("services", schemas.serviceSummary, ({ name }) => name),
-      handle: (_request, { leader }) => leader.call("list"),
+      onLeader: (_request, services) => services.list(),
     }),
     route("GET /argosy/v1/services/:name", {
       summary: "Get a service and its replicas",
@@ -129,8 +128,8 @@ export const serviceRoutes = {
       query: { spares: optional(flag(false, "Also list the spares of replicas that still work")) },
       response: schemas.status,
       errors: missing,
-      async handle({ params, query }, { leader }) {
-        const status = await leader.call("status", params.name);
+      async onLeader({ params, query }, services) {
+        const status = await services.status(params.name);
         return query.spares === "true" ? status : withoutSurplusSpares(status);
       },
     }),
@@ -143,8 +142,8 @@ export const serviceRoutes = {
       },
       response: object({ services: list(schemas.status, "Those that exist"), cursor }),
       errors: { 400: "A parameter is malformed", 429: "Too many clients are waiting" },
-      handle: ({ query }, { leader }) =>
-        leader.call("watch", query.services?.split(",") ?? [], waitOf(query)),
+      isLongPoll: true,
+      onLeader: ({ query }, services) => services.watch(query.services?.split(",") ?? [], waitOf(query)),
     }),
     route("DELETE /argosy/v1/services/:name", {
       summary: "Remove a service",
@@ -152,7 +151,7 @@ export const serviceRoutes = {
       response: object({ name }),
       errors: missing,
       event: (_request, { name }) => ({ service: name, message: "removed" }),
-      handle: ({ params }, { leader }) => leader.call("remove", params.name),
+      onLeader: ({ params }, services) => services.remove(params.name),
     }),
     route("GET /argosy/v1/services/:name/history", {
       summary: "List a service's versions, newest first",
@@ -160,9 +159,9 @@ export const serviceRoutes = {
       dashboard: {},
       ...pageOf("versions", schemas.versionView, ({ version }) => String(9e15 - version)),
       errors: missing,
-      async handle(request, { leader }) {
-        const history = await leader.call("history", request.params.name);
-        if (!hidesValues(request)) return history;
+      async onLeader({ params, hidesValues }, services) {
+        const history = await services.history(params.name);
+        if (!hidesValues) return history;
         return {
           ...history,
           versions: history.versions.map((each) => ({ ...each, spec: specWithHiddenValues(each.spec) })),
@@ -175,7 +174,7 @@ export const serviceRoutes = {
       dashboard: {},
       response: schemas.explanation,
       errors: missing,
-      handle: ({ params }, { leader }) => leader.call("explain", params.name),
+      onLeader: ({ params }, services) => services.explain(params.name),
     }),
     route("POST /argosy/v1/services/:name/scale", {
       summary: "Set the number of replicas",
@@ -195,8 +194,11 @@ export const serviceRoutes = {
         { replicas: 3 },
       ),
       event: ({ body }, response) => serviceNotes(response, () => `scaled to ${body.replicas}`),
-      handle: ({ params, body }, { leader }) =>
-        leader.call(body.dryRun ? "planScale" : "scale", params.name, body.replicas, body.leaveData),
+      effect: "idempotent",
+      onLeader: ({ params, body }, services) =>
+        body.dryRun
+          ? services.planScale(params.name, body.replicas, body.leaveData)
+          : services.scale(params.name, body.replicas, body.leaveData),
     }),
     route("POST /argosy/v1/services/:name/restart", {
       summary: "Replace all replicas in a rollout",
@@ -204,8 +206,8 @@ export const serviceRoutes = {
       dashboard: {},
       query: { force },
       event: (_request, response) => serviceNotes(response, () => "restarted"),
-      handle: (request, { leader, userOf }) =>
-        leader.call("restart", request.params.name, userOf(request), request.query.force === "true"),
+      onLeader: ({ params, query, user }, services) =>
+        services.restart(params.name, user, query.force === "true"),
     }),
     route("POST /argosy/v1/services/:name/runs", {
       summary: "Run a job now",
@@ -215,7 +217,7 @@ export const serviceRoutes = {
       response: object({ name, unit: schemas.unit }),
       errors: conflict,
       event: (_request, { name, unit }) => ({ service: name, message: `${unit} started` }),
-      handle: ({ params }, { leader }) => leader.call("runJob", params.name),
+      onLeader: ({ params }, services) => services.runJob(params.name),
     }),
     route("GET /argosy/v1/services/:name/rollback", {
       summary: "List the secrets that have changed since the version to which a rollback returns",
@@ -224,12 +226,8 @@ export const serviceRoutes = {
       query: { version: optional(version) },
       response: schemas.rollbackPreview,
       errors: conflict,
-      handle: ({ params, query }, { leader }) =>
-        leader.call(
-          "previewRollback",
-          params.name,
-          query.version === undefined ? null : Number(query.version),
-        ),
+      onLeader: ({ params, query }, services) =>
+        services.previewRollback(params.name, query.version === undefined ? null : Number(query.version)),
     }),
     route("POST /argosy/v1/services/:name/rollback", {
       summary: "Return to an earlier version",
@@ -252,22 +250,17 @@ export const serviceRoutes = {
       ),
       event: (_request, response) =>
         serviceNotes(response, ({ version }) => `rollback to version ${version} started`),
-      handle({ params: { name }, body }, { leader }) {
+      onLeader({ params: { name }, body }, services) {
         const { version, abort, force = false, keepSecrets = true, startEmpty = false } = body;
         if (body.dryRun) {
           if (abort !== undefined || typeof version !== "number")
             throw new ServiceError("services.invalid", '"dryRun" needs "version", and excludes "abort"');
           const choices = { force, keepsSecrets: keepSecrets, leavesData: startEmpty };
-          return leader.call("planRollback", name, version, choices);
+          return services.planRollback(name, version, choices);
         }
-        if (abort !== undefined) return leader.call("abort", name, abort);
-        return leader.call(
-          keepSecrets ? "rollbackWithSecrets" : "rollback",
-          name,
-          version,
-          force,
-          startEmpty,
-        );
+        if (abort !== undefined) return services.abort(name, abort);
+        if (keepSecrets) return services.rollbackWithSecrets(name, version, force, startEmpty);
+        return services.rollback(name, version, force, startEmpty);
       },
     }),
     route("POST /argosy/v1/rebalance", {
@@ -285,7 +278,7 @@ export const serviceRoutes = {
       errors: missing,
       event: (_request, { moving }) =>
         moving.map(({ service, unit }) => ({ service, message: `${unit} rebalanced` })),
-      handle: ({ body }, { leader }) => leader.call("rebalance", body.services ?? []),
+      onLeader: ({ body }, services) => services.rebalance(body.services ?? []),
     }),
     route("GET /argosy/v1/machines/:id/replicas", {
       summary: "List the replicas on a machine",
@@ -293,7 +286,7 @@ export const serviceRoutes = {
       roles: viewers,
       dashboard: {},
       ...pageOf("replicas", schemas.machineReplica, ({ unit }) => unit),
-      handle: ({ params }, { leader }) => leader.call("replicasOn", params.id),
+      onLeader: ({ params }, services) => services.replicasOn(params.id),
     }),
     route("POST /argosy/v1/machines/:id/stop-members", {
       summary: "Stop the members of services with a primary on a drained machine, although others are down",
@@ -301,7 +294,7 @@ export const serviceRoutes = {
       response: object({ units: list(schemas.unit) }),
       errors: { 409: "The machine is not drained" },
       event: ({ params }) => `members of databases on the machine ${params.id} stopped`,
-      handle: ({ params }, { leader }) => leader.call("stopMembersOn", params.id),
+      onLeader: ({ params }, services) => services.stopMembersOn(params.id),
     }),
     route("GET /argosy/v1/events", {
       summary: "List or wait for events, oldest first",
@@ -318,19 +311,15 @@ export const serviceRoutes = {
       },
       response: schemas.eventPage,
       errors: { 400: "A parameter is malformed", 429: "Too many clients are waiting" },
-      async handle(request, { events, grant, isAdmin }) {
+      async handle(request, { events, isAdmin }) {
         const { after = 0, wait = 0, service, project } = request.query;
         const [since, until] = [request.query.since, request.query.until].map((time) =>
           time === undefined ? undefined : Number(time),
         );
         const subject = { service: service || undefined, project, isAdmin: isAdmin(request) };
         const query = { after: Number(after), waitMs: Number(wait), since, until, ...subject };
-        return { ...(await events.page(query, grant)), hasTimeline: true };
+        return { ...(await events.page(query, grantOf(request))), hasTimeline: true };
       },
     }),
-    forwardingRoute("services", {
-      bodyLimit,
-      commands: ({ leader }: Modules) => leader,
-    }),
-  ],
+  ]),
 } satisfies RouteGroup<Modules>;

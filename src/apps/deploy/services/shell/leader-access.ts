@@ -1,17 +1,13 @@
 /** Starts the service controller and the table of tasks on the leader, and runs service commands there. */
 
+import { isProjectCall, type UnwrappedCall } from "../../../../base/previous-release/forwarded-commands.ts";
 import { TaskLoop } from "../../../../base/task-loop.ts";
 import type { EngineCompanion, EngineContext } from "../../../../units/shell/engine-companion.ts";
 import type { Catalog } from "../../../rollout/controller/core/catalog.ts";
 import type { Cluster } from "../../../rollout/controller/core/observe.ts";
 import { Controller, type ControllerModules } from "../../../rollout/controller/shell/controller.ts";
-import {
-  commandOf,
-  type ForwardedCall,
-  type ForwardedResult,
-  type ForwardingModules,
-  LeaderCommands,
-} from "../../../rollout/controller/shell/leader-commands.ts";
+import type { ForwardedResult, ForwardingModules } from "../../../rollout/controller/shell/forward.ts";
+import { LeaderCommands, type Subject } from "../../../rollout/controller/shell/leader-commands.ts";
 import type { OperationKind } from "../../../rollout/operations/core/records.ts";
 import type { OperationPorts } from "./deploys.ts";
 import { Operations } from "./operations.ts";
@@ -19,11 +15,7 @@ import { Operations } from "./operations.ts";
 export type LeaderAccessModules = OperationPorts & ControllerModules & ForwardingModules;
 
 /** A subsystem's work on the leader. It is opened once per leadership, by its first command or when it is needed. */
-export interface LeaderTask<Commands> {
-  /** The last part of the route that forwards its commands. */
-  readonly name: string;
-  /** For a task with the name `services`: the commands of that route that it runs. */
-  readonly serviceCommands?: readonly string[];
+export interface LeaderTask<Commands> extends Subject<Commands> {
   /** Called for every record of the registry when the leadership starts, and then for each one that is written. */
   isNeededFor?(key: string, catalog: Catalog): boolean;
   /** It is needed to finish the operations of these kinds. */
@@ -34,8 +26,8 @@ export interface LeaderTask<Commands> {
   open(controller: Controller): Commands | Promise<Commands>;
 }
 
-interface TaskRow extends LeaderTask<object> {
-  readonly commands: Pick<LeaderCommands<object>, "lead" | "local" | "perform">;
+interface TaskRow extends Omit<LeaderTask<object>, "confine"> {
+  readonly commands: Pick<LeaderCommands<object>, "lead" | "local" | "runMethod">;
 }
 
 export class LeaderAccess extends LeaderCommands<Operations> {
@@ -45,13 +37,13 @@ export class LeaderAccess extends LeaderCommands<Operations> {
   #informed: Controller | null = null;
 
   constructor(modules: LeaderAccessModules) {
-    super("services", modules);
+    super({ name: "services", confine: (services, grant) => services.within(grant) }, modules);
     this.modules = modules;
   }
 
-  override perform(call: ForwardedCall): Promise<ForwardedResult> {
-    const task = this.#tasks.find(({ serviceCommands }) => serviceCommands?.includes(commandOf(call)));
-    return task ? task.commands.perform(call) : super.perform(call);
+  override runMethod(call: UnwrappedCall): Promise<ForwardedResult> {
+    const task = isProjectCall(call) && this.#tasks.find(({ name }) => name === "projects");
+    return task ? task.commands.runMethod(call) : super.runMethod(call);
   }
 
   /** Called whenever this agent becomes the leader. */
@@ -77,7 +69,7 @@ export class LeaderAccess extends LeaderCommands<Operations> {
 
   /** Call it before the units start. */
   addTask<Commands extends object>(task: LeaderTask<Commands>): LeaderCommands<Commands> {
-    const commands = new LeaderCommands<Commands>(task.name, this.modules);
+    const commands = new LeaderCommands<Commands>(task, this.modules);
     this.#tasks.push({ ...task, commands });
     return commands;
   }

@@ -44,13 +44,7 @@ import {
   type WriteOptions,
 } from "../../../rollout/controller/shell/controller.ts";
 import type { Wait } from "../../../rollout/operations/shell/changes.ts";
-import {
-  assertProject,
-  forbidden,
-  hasProject,
-  projectOfSecret,
-  resolveGranted,
-} from "../../../spec/model/grant.ts";
+import { assertProject, hasProject, projectOfSecret, resolveGranted } from "../../../spec/model/grant.ts";
 import type { ImagePin } from "../../../spec/model/image.ts";
 import { projectOf } from "../../../spec/model/names.ts";
 import { serviceOfName } from "../../../spec/model/replica-unit.ts";
@@ -107,27 +101,6 @@ const attemptsMax = 40;
 const retryMs = 50;
 const sliceMs = 4;
 
-const deployerCommands = [
-  "list",
-  "status",
-  "watch",
-  "history",
-  "explain",
-  "deploy",
-  "restart",
-  "scale",
-  "rollback",
-  "abort",
-  "remove",
-  "startOneOff",
-  "runJob",
-  "checkSecret",
-  "rollbackWithSecrets",
-  "previewRollback",
-  "planScale",
-  "planRollback",
-] as const;
-
 export function summariesOf(
   controller: Controller,
   clock: Clock,
@@ -160,12 +133,9 @@ export class Operations {
     if (!grant) this.#secretRollouts.start();
   }
 
-  /** Runs a command of a deployer. */
-  async confined(grant: Grant, operation: string, args: readonly unknown[]): Promise<unknown> {
-    const command = deployerCommands.find((each) => each === operation);
-    if (!command) throw forbidden("this command needs the operator role");
-    const operations = new Operations(this.#controller, this.#ports, grant);
-    return Reflect.apply(operations[command], operations, args);
+  /** The commands as a deployer may run them. */
+  within(grant: Grant): Operations {
+    return new Operations(this.#controller, this.#ports, grant);
   }
 
   /** Rejects unless a deployer may write the secret. */

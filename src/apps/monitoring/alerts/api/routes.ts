@@ -14,7 +14,7 @@ import {
   view,
 } from "../../../../host/routes/schema/schema.ts";
 import { serviceErrors } from "../../../rollout/controller/api/errors.ts";
-import { forwardingRoute } from "../../../rollout/controller/api/forwarding.ts";
+import { withForwarding } from "../../../rollout/controller/api/forwarding.ts";
 import { closed, outageFields } from "../../../rollout/controller/api/schemas.ts";
 import type { LeaderCommands } from "../../../rollout/controller/shell/leader-commands.ts";
 import {
@@ -25,13 +25,14 @@ import {
   problemKinds,
 } from "../core/views.ts";
 import type { AlertOperations } from "../shell/operations.ts";
+import { alertCommands } from "./commands.ts";
 
 export interface AlertModules {
   readonly leader: LeaderCommands<AlertOperations>;
   readonly overview: () => Promise<Overview>;
 }
 
-const route = routesWith<AlertModules>();
+const route = routesWith<AlertModules, AlertOperations>();
 
 const problemSchema = view<ClusterProblem>("Problem", {
   id: text("service:web.shop", "Stays the same while the problem lasts"),
@@ -83,7 +84,7 @@ const missing = { 404: "There is no such alert" };
 export const alertRoutes = {
   tag: "Services",
   ...serviceErrors,
-  routes: [
+  routes: withForwarding("alerts", { bodyLimit: 2 * bodyLimit, commands: alertCommands }, [
     route("GET /argosy/v1/problems", {
       summary: "List the problems that need an operator, the most severe first",
       roles: viewers,
@@ -105,13 +106,13 @@ export const alertRoutes = {
         message: `problem "${message}" acknowledged`,
         ...(project !== null && { project }),
       }),
-      handle: ({ body }, { leader }) => leader.call("acknowledge", body),
+      onLeader: ({ body }, alerts) => alerts.acknowledge(body),
     }),
     route("GET /argosy/v1/alerts", {
       summary: "List the webhooks that receive alerts, without their secret parts",
       roles: operators,
       response: object({ alerts: list(alert) }),
-      handle: async (_request, { leader }) => ({ alerts: await leader.call("list") }),
+      onLeader: async (_request, alerts) => ({ alerts: await alerts.list() }),
     }),
     route("POST /argosy/v1/alerts", {
       summary: "Add a webhook that receives alerts or heartbeats",
@@ -128,7 +129,7 @@ export const alertRoutes = {
       response: alert,
       errors: { 409: "The name or the URL is in use, or there are too many alerts" },
       event: (_request, { name }) => ({ adminsOnly: true, message: `alert ${name} added` }),
-      handle: ({ body }, { leader }) => leader.call("add", body),
+      onLeader: ({ body }, alerts) => alerts.add(body),
     }),
     route("DELETE /argosy/v1/alerts/:name", {
       summary: "Remove a webhook",
@@ -136,8 +137,8 @@ export const alertRoutes = {
       response: object({ name: text("slack") }),
       errors: missing,
       event: ({ params }) => ({ adminsOnly: true, message: `alert ${params.name} removed` }),
-      async handle({ params: { name } }, { leader }) {
-        await leader.call("remove", { name });
+      async onLeader({ params: { name } }, alerts) {
+        await alerts.remove({ name });
         return { name };
       },
     }),
@@ -148,11 +149,7 @@ export const alertRoutes = {
       response: alert,
       errors: missing,
       event: null,
-      handle: ({ params: { name } }, { leader }) => leader.call("test", { name }),
+      onLeader: ({ params: { name } }, alerts) => alerts.test({ name }),
     }),
-    forwardingRoute("alerts", {
-      bodyLimit,
-      commands: ({ leader }: AlertModules) => leader,
-    }),
-  ],
+  ]),
 } satisfies RouteGroup<AlertModules>;

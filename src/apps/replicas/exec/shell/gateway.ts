@@ -7,6 +7,7 @@ import { type ServiceError, unavailable } from "../../../../cluster/records/core
 import type { AgentHost, PassHolder } from "../../../../host/agent-client.ts";
 import type { Grant } from "../../../../host/routes/core/access.ts";
 import type { Registry } from "../../../../units/core/registry.ts";
+import { serviceCommands } from "../../../deploy/services/api/commands.ts";
 import type { LeaderAccess } from "../../../deploy/services/shell/leader-access.ts";
 import { Catalog } from "../../../rollout/controller/core/catalog.ts";
 import type { Start } from "../core/protocol.ts";
@@ -18,7 +19,7 @@ export interface GatewayModules {
   readonly machineId: string;
   readonly registry: () => Promise<Registry>;
   readonly hosts: () => Promise<readonly AgentHost[]>;
-  readonly leader: Pick<LeaderAccess, "call" | "within">;
+  readonly leader: Pick<LeaderAccess, "send">;
   readonly pass: PassHolder;
   readonly serveHere: (link: Link, start: Start, unit: string) => Promise<void>;
   readonly clock: Clock;
@@ -46,16 +47,18 @@ export async function serveClient(
     chosen(target.unit);
     return passOn(link, start, target, modules);
   }
-  const { unit } = await leader.within(grant).call("startOneOff", name, {
+  const body = {
+    service: name,
     hasCommand: start.command.length > 0,
     withoutVolumes: start.withoutVolumes === true,
-  });
+  };
+  const { unit } = await leader.send(serviceCommands.startOneOff, { body, grant });
   try {
     chosen(unit);
     await passOn(link, start, { unit, machine: await machineOf(unit, modules) }, modules);
   } catch (error) {
     // Otherwise the host ends the replica, once the command has had time to stop.
-    await leader.call("stopOneOff", unit).catch(() => {});
+    await leader.send(serviceCommands.stopOneOff, { body: { unit } }).catch(() => {});
     throw error;
   }
 }

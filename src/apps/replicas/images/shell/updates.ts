@@ -2,6 +2,7 @@
 
 import { backoffMs } from "../../../../base/backoff.ts";
 import { AgentError } from "../../../../base/errors.ts";
+import { serviceCommands } from "../../../deploy/services/api/commands.ts";
 import type { LeaderAccess } from "../../../deploy/services/shell/leader-access.ts";
 import { type Cluster, replicasOf } from "../../../rollout/controller/core/observe.ts";
 import { isInProgress, type ServiceState, type Version } from "../../../rollout/controller/core/records.ts";
@@ -22,7 +23,7 @@ export class Updates {
   readonly #host: ImageHost;
   readonly #resolver: Resolver;
   readonly #cache: ImageCache;
-  readonly #services: Pick<LeaderAccess, "cluster" | "call">;
+  readonly #services: Pick<LeaderAccess, "cluster" | "send">;
   /** By service. A new leader checks each service at once. */
   #checks = new Map<
     string,
@@ -34,7 +35,7 @@ export class Updates {
     modules: {
       readonly resolver: Resolver;
       readonly cache: ImageCache;
-      readonly services: Pick<LeaderAccess, "cluster" | "call">;
+      readonly services: Pick<LeaderAccess, "cluster" | "send">;
     },
   ) {
     this.#host = host;
@@ -108,7 +109,7 @@ export class Updates {
     await this.#cache
       .complete(pin.digest, originOf(pin, name), clusterArchitectures(await this.#host.hosts()))
       .catch((error) => hasCode(error, "images.disk") || Promise.reject(error));
-    await this.#services.call("updateImage", spec.name, version, pin);
+    await this.#services.send(serviceCommands.updateImage, { body: { service: spec.name, version, pin } });
   }
 
   /** A host's report counts only if the registry has that digest in the same repository. */
@@ -126,7 +127,9 @@ export class Updates {
       // podman knows both the index and its own entry, and hosts that join later may need the index.
       if (!pin || (await this.#host.store.document(reference))?.type === "index") pin = found;
     }
-    if (pin) await this.#services.call("pinImage", version.spec.name, version.version, pin);
+    if (!pin) return;
+    const body = { service: version.spec.name, version: version.version, pin };
+    await this.#services.send(serviceCommands.pinImage, { body });
   }
 
   /**

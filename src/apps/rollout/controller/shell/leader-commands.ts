@@ -1,119 +1,61 @@
 /**
- * Runs the methods of an object that exists only on the leader, whichever agent received the command.
+ * Runs the commands of one subsystem on the leader, whichever agent received them (host/routes/core/leader-command.ts).
  *
  * Across a change of leader, a command is repeated if it was never sent, or if the leader responds that it did nothing. After any other
  * failure it may have run, so only reads and idempotent commands are repeated.
  */
-
-import { AgentError, messageOf } from "../../../../base/errors.ts";
+import { AgentError } from "../../../../base/errors.ts";
+import { formats } from "../../../../base/format.ts";
 import { type Lazy, lazy } from "../../../../base/lazy.ts";
-import type { Clock } from "../../../../base/ports.ts";
-import { repeat } from "../../../../base/repeat.ts";
 import {
-  ServiceError,
-  type ServiceErrorCode,
-  type SpecLocation,
-  unavailable,
-} from "../../../../cluster/records/core/service-error.ts";
+  callMethod,
+  previousSubject,
+  remoteMethods,
+  type UnwrappedCall,
+} from "../../../../base/previous-release/forwarded-commands.ts";
+import { ServiceError, unavailable } from "../../../../cluster/records/core/service-error.ts";
 import type { Grant } from "../../../../host/routes/core/access.ts";
+import {
+  type CommandRequest,
+  effectOf,
+  type LeaderCommand,
+} from "../../../../host/routes/core/leader-command.ts";
 import { callLeader } from "../../../../units/shell/call-leader.ts";
-import { PeerHttpError } from "../../../../units/shell/peer-http.ts";
-import type { LeaderLocator, PeerHttp } from "../../../../units/shell/ports.ts";
+import { forbidden } from "../../../spec/model/grant.ts";
 import { type Controller, NotWrittenError } from "./controller.ts";
-
-type Method = (...args: never[]) => Promise<unknown>;
-type CommandName<Operations> = {
-  [Name in keyof Operations]: Operations[Name] extends Method ? Name : never;
-}[keyof Operations] &
-  string;
-type ResultOf<Command> = Awaited<ReturnType<Extract<Command, Method>>>;
+import { type Forwarded, type ForwardedResult, type ForwardingModules, forward } from "./forward.ts";
 
 /** The body of the route that forwards commands, such as POST /argosy/v1/engine/services. */
-export interface ForwardedCall {
-  readonly operation: string;
-  readonly args: readonly unknown[];
+export interface ForwardedCommand {
+  /** The key of its declaration. */
+  readonly command: string;
+  readonly request: CommandRequest;
 }
 
-/** Its response. `elsewhere` means that nothing was done, so the call can be repeated. */
-export type ForwardedResult =
-  | { readonly result: unknown }
-  | {
-      readonly error: {
-        readonly code: ServiceErrorCode;
-        readonly message: string;
-        readonly at?: SpecLocation;
-      };
-    }
-  | { readonly elsewhere: true; readonly problem?: string };
-
-export interface ForwardingModules {
-  readonly clock: Clock;
-  readonly leader: LeaderLocator;
-  readonly http: PeerHttp;
+export interface Subject<Target> {
+  /** The last part of the route that forwards its commands. */
+  readonly name: string;
+  /** The target as a deployer may use it. Without this, each command must apply the request's grant itself. */
+  readonly confine?: (target: Target, grant: Grant) => Partial<Target>;
 }
 
-/** The command that a call runs, also if it is wrapped in `confined`. */
-export function commandOf(call: ForwardedCall | null): string {
-  const command = call?.operation === "confined" ? call.args[1] : call?.operation;
-  return typeof command === "string" ? command : "";
+export function unknownCommand(): ServiceError {
+  return unavailable("the leader does not know this command; upgrade all servers");
 }
 
-/** By subject, the commands that change nothing. */
-export const readCommands: Readonly<Record<string, readonly unknown[]>> = {
-  services: [
-    "list",
-    "status",
-    "history",
-    "explain",
-    "replicasOn",
-    "removalProblem",
-    "usersOfSecret",
-    "checkSecret",
-    "watch",
-    "projects",
-    "project",
-    "previewRollback",
-    "previewProjectRollback",
-    "planScale",
-    "planRollback",
-    "planReleaseRollback",
-  ],
-  operations: ["list", "watch"],
-  hosts: ["settings"],
-  reboots: ["drains"],
-  volumes: ["list", "status", "restorePoints"],
-  backups: ["status", "job", "watch", "list", "loadErrors"],
-  routes: ["list", "settings"],
-  certificates: ["list", "ca"],
-  alerts: ["problems", "overview", "list"],
-};
-
-/** A deploy is not one of these: if the first was rolled back, a second would run its jobs again. */
-const idempotentCommands: typeof readCommands = {
-  services: ["scale"],
-  volumes: ["handOver"],
-  backups: ["disable"],
-  routes: ["configure"],
-};
-
-const leaderCheckMs = 250;
-/** A deploy may have to wait for a registry, and then ask the hosts. */
-const callTimeoutMs = { deploy: 40_000, other: 15_000 } as const;
-
-/** Every public method of `Operations` is a command, and takes and returns JSON. */
-export class LeaderCommands<Operations extends object> {
-  /** The last part of the forwarding route. */
-  readonly #subject: string;
+/** `Target` is the object that the subsystem keeps on the leader. */
+export class LeaderCommands<Target extends object> {
+  readonly #subject: Subject<Target>;
   readonly #modules: ForwardingModules;
-  #own: { readonly controller: Controller; readonly open: Lazy<Operations> } | null = null;
+  #own: { readonly controller: Controller; readonly open: Lazy<Target> } | null = null;
 
-  constructor(subject: string, modules: ForwardingModules) {
+  constructor(subject: Subject<Target>, modules: ForwardingModules) {
     this.#subject = subject;
     this.#modules = modules;
   }
 
   /** Call it whenever this agent becomes the leader. `open` runs once, at the first use. */
-  lead(controller: Controller, open: () => Operations | Promise<Operations>): void {
+  lead(controller: Controller, open: () => Target | Promise<Target>): void {
     this.#own = { controller, open: lazy(async () => open()) };
   }
 
@@ -123,32 +65,24 @@ export class LeaderCommands<Operations extends object> {
   }
 
   /** Null unless this agent leads. */
-  async local(): Promise<Operations | null> {
+  async local(): Promise<Target | null> {
     const own = this.#own;
     await own?.controller.ready;
     return own && !own.controller.isClosed ? own.open() : null;
   }
 
-  /** Runs commands within a deployer's grant. */
-  within(grant: Grant | undefined): Pick<LeaderCommands<Operations>, "call"> {
-    if (!grant) return this;
-    const call = this.call.bind(this) as (...command: unknown[]) => Promise<never>;
-    return { call: (operation, ...args) => call("confined", grant, operation, args) };
-  }
-
-  /** Rejects with ServiceError. */
-  async call<Name extends CommandName<Operations>>(
-    operation: Name,
-    ...args: Parameters<Extract<Operations[Name], Method>>
-  ): Promise<ResultOf<Operations[Name]>> {
+  /** Runs a command on the leader. Rejects with ServiceError. */
+  async send<Request extends CommandRequest, Result>(
+    command: LeaderCommand<Target, Request, Result>,
+    request: NoInfer<Request>,
+  ): Promise<Result> {
     const { leader, clock } = this.#modules;
+    const isRepeatable = effectOf(command, request) !== "change";
     let problem: string | undefined;
-    const isRepeatable = [readCommands, idempotentCommands].some((table) =>
-      table[this.#subject]?.includes(commandOf({ operation, args })),
-    );
     const attempt = async (url: string | null) => {
-      const call = { operation, args };
-      const response = await (url === null ? this.perform(call) : this.#forward(url, call, isRepeatable));
+      const response = await (url === null
+        ? this.run(command, request)
+        : this.#forward(url, command, request));
       if ("elsewhere" in response) {
         problem = response.problem;
         return null;
@@ -156,51 +90,48 @@ export class LeaderCommands<Operations extends object> {
       const isUnavailable = "error" in response && response.error.code === "services.unavailable";
       return isUnavailable && isRepeatable && !(await this.#leads(url)) ? null : response;
     };
-    const response = await callLeader(leader, {
-      locally: () => attempt(null),
-      remotely: attempt,
-      clock,
-    });
+    const response = await callLeader(leader, { locally: () => attempt(null), remotely: attempt, clock });
     if (!response) {
       const cause = (await leader.leader()) && problem;
-      throw new ServiceError(
-        "services.unavailable",
-        cause ?? "the cluster has no leader; check agent status",
-      );
+      throw unavailable(cause ?? "the cluster has no leader; check agent status");
     }
     if ("error" in response)
       throw new ServiceError(response.error.code, response.error.message, response.error.at);
-    return response.result as ResultOf<Operations[Name]>;
+    return response.result as Result;
   }
 
-  /** Runs the call here if this agent leads. */
-  async perform({ operation, args }: ForwardedCall): Promise<ForwardedResult> {
+  /** Runs a command here if this agent leads. */
+  run(command: LeaderCommand<Target>, request: CommandRequest): Promise<ForwardedResult> {
+    const { grant } = request;
+    return this.#withTarget(grant, (target) => {
+      if (grant && !command.roles.includes("deployer"))
+        throw forbidden("this command needs the operator role");
+      return command.onLeader(request as never, target);
+    });
+  }
+
+  /** The same for a call in the form of the previous release. */
+  runMethod(call: UnwrappedCall): Promise<ForwardedResult> {
+    return this.#withTarget(call.grant as Grant | undefined, (target) => {
+      const result = call.grant && !this.#subject.confine ? null : callMethod(target, call);
+      if (result === null) throw unknownCommand();
+      return result;
+    });
+  }
+
+  async #withTarget(
+    grant: Grant | undefined,
+    work: (target: Target) => Promise<unknown>,
+  ): Promise<ForwardedResult> {
     try {
       const controller = this.#own?.controller;
       if (controller?.migrationError && !controller.isClosed) throw controller.migrationError;
-      const operations = await this.local();
-      if (!operations) return { elsewhere: true };
-      const prototype = Object.getPrototypeOf(operations) as object;
-      const method =
-        operation !== "constructor" && Object.getOwnPropertyDescriptor(prototype, operation)?.value;
-      if (!method) throw unavailable("the leader does not know this command; upgrade all servers");
-      return { result: await Reflect.apply(method, operations, args) };
+      const target = await this.local();
+      if (!target) return { elsewhere: true };
+      const { confine } = this.#subject;
+      return { result: await work(grant && confine ? (confine(target, grant) as Target) : target) };
     } catch (error) {
-      if (error instanceof NotWrittenError) return { elsewhere: true, problem: error.message };
-      if (error instanceof ServiceError) return { error: { ...error.detail, message: error.message } };
-      if (!(error instanceof AgentError)) throw error;
-      if (error.code === "kv.request-too-large")
-        return {
-          error: {
-            code: "services.invalid",
-            message: "the change exceeds the servers' --max-request-bytes; deploy fewer services at once",
-          },
-        };
-      const message =
-        error.code === "kv.no-space"
-          ? "the store is full and rejects writes; run agent status for recovery steps"
-          : `the store did not confirm the request (${error.message}); check agent status and agent service list`;
-      return { error: { code: "services.unavailable", message } };
+      return resultOfFailure(error);
     }
   }
 
@@ -210,39 +141,54 @@ export class LeaderCommands<Operations extends object> {
     return url === null ? leader?.self === true : leader?.url === url;
   }
 
-  async #forward(leaderUrl: string, call: ForwardedCall, isRepeatable: boolean): Promise<ForwardedResult> {
-    const url = `${leaderUrl.replace(/\/$/, "")}/argosy/v1/engine/${this.#subject}`;
-    // A leader that has lost power neither responds nor resets the connection.
-    const deposed = new AbortController();
-    const stopChecking = repeat(this.#modules.clock, leaderCheckMs, () => {
-      // Only a successor proves that a sent write cannot take effect later, after the user's next command.
-      const isWrite = idempotentCommands[this.#subject]?.includes(commandOf(call));
-      void this.#modules.leader.leader().then(
-        (leader) => (leader ? leader.url !== leaderUrl : !isWrite) && deposed.abort(),
-        () => {},
-      );
+  #forward(
+    leaderUrl: string,
+    command: LeaderCommand<Target>,
+    request: CommandRequest,
+  ): Promise<ForwardedResult> {
+    const { timeoutMs, isLongPoll } = command;
+    const effect = effectOf(command, request);
+    const forwarded: Forwarded = { leaderUrl, subject: this.#subject.name, effect, timeoutMs, isLongPoll };
+    if (this.#modules.format() < formats.forwardedRequests)
+      return this.#forwardMethods(forwarded, command, request);
+    const body: ForwardedCommand = { command: command.key, request };
+    return forward(forwarded, body, this.#modules);
+  }
+
+  /** For a leader of the previous release: runs the command here, and forwards each call that it makes. The first failure ends it. */
+  async #forwardMethods(
+    forwarded: Forwarded,
+    command: LeaderCommand<Target>,
+    request: CommandRequest,
+  ): Promise<ForwardedResult> {
+    const subject = previousSubject(forwarded.subject);
+    let failure: ForwardedResult | undefined;
+    const target = remoteMethods(this.#subject.confine && request.grant, async (call) => {
+      const response = await forward({ ...forwarded, subject }, call, this.#modules);
+      if (!("error" in response || "elsewhere" in response)) return response.result;
+      failure = response;
+      throw unavailable("the leader did not run the command");
     });
     try {
-      return (await this.#modules.http.request(url, {
-        method: "POST",
-        body: call,
-        signal: deposed.signal,
-        atMostOnce: !isRepeatable,
-        isLongPoll: commandOf(call) === "watch",
-        timeoutMs: callTimeoutMs[commandOf(call) === "deploy" ? "deploy" : "other"],
-      })) as ForwardedResult;
+      return { result: await command.onLeader(request as never, target as Target) };
     } catch (error) {
-      const { status = null, isUnsent = false } = error instanceof PeerHttpError ? error.detail : {};
-      const problem = `the leader did not respond (${messageOf(error)})`;
-      if (isUnsent || (isRepeatable && (status === null || status === 503)))
-        return { elsewhere: true, problem: `${problem}; check agent status` };
-      const message =
-        status === 404
-          ? `the leader does not serve ${this.#subject}; run agent status to compare the servers`
-          : `${problem}; the command may have run, so check agent events before you try again`;
-      return { error: { code: "services.unavailable", message } };
-    } finally {
-      stopChecking();
+      return failure ?? resultOfFailure(error);
     }
   }
+}
+
+/** Anything but an AgentError is a bug, and is thrown on. */
+function resultOfFailure(error: unknown): ForwardedResult {
+  if (error instanceof NotWrittenError) return { elsewhere: true, problem: error.message };
+  if (error instanceof ServiceError) return { error: { ...error.detail, message: error.message } };
+  if (!(error instanceof AgentError)) throw error;
+  if (error.code === "kv.request-too-large") {
+    const message = "the change exceeds the servers' --max-request-bytes; deploy fewer services at once";
+    return { error: { code: "services.invalid", message } };
+  }
+  const message =
+    error.code === "kv.no-space"
+      ? "the store is full and rejects writes; run agent status for recovery steps"
+      : `the store did not confirm the request (${error.message}); check agent status and agent service list`;
+  return { error: { code: "services.unavailable", message } };
 }

@@ -3,18 +3,19 @@ import { operators, readsUnits, viewers } from "../../../../host/routes/core/acc
 import { type RouteGroup, routesWith } from "../../../../host/routes/route.ts";
 import { choice, list, nullable, object, text, time, view } from "../../../../host/routes/schema/schema.ts";
 import { serviceErrors, withoutBody } from "../../../rollout/controller/api/errors.ts";
-import { forwardingRoute } from "../../../rollout/controller/api/forwarding.ts";
+import { withForwarding } from "../../../rollout/controller/api/forwarding.ts";
 import { closed } from "../../../rollout/controller/api/schemas.ts";
 import type { LeaderCommands } from "../../../rollout/controller/shell/leader-commands.ts";
 import { type CertificateView, certificateSources, certificateStates } from "../core/views.ts";
 import type { CertificateOperations } from "../shell/operations.ts";
+import { certificateCommands } from "./commands.ts";
 
 export interface CertificateRoutesModules {
   readonly leader: LeaderCommands<CertificateOperations>;
   readonly thumbprint: () => string | null;
 }
 
-const route = routesWith<CertificateRoutesModules>();
+const route = routesWith<CertificateRoutesModules, CertificateOperations>();
 const bodyLimit = 256 * 1024;
 const reading = { roles: viewers, permission: readsUnits };
 const pemExample = "-----BEGIN CERTIFICATE-----\n...";
@@ -38,7 +39,7 @@ export const certificateRoutes = {
   ...serviceErrors,
   onError: (reply, error) =>
     serviceErrors.onError(reply, withoutBody(error, "a JSON object of at most 256 KiB")),
-  routes: [
+  routes: withForwarding("certificates", { bodyLimit: 2 * bodyLimit, commands: certificateCommands }, [
     route("GET /argosy/v1/certificates", {
       summary: "List the certificates of the ingress",
       ...reading,
@@ -50,7 +51,7 @@ export const certificateRoutes = {
         ),
       }),
       handle: async (_request, { leader, thumbprint }) => ({
-        certificates: await leader.call("list"),
+        certificates: await leader.send(certificateCommands.list, { body: null }),
         thumbprint: thumbprint(),
       }),
     }),
@@ -59,7 +60,7 @@ export const certificateRoutes = {
       description: "The CA is created on first use.",
       ...reading,
       response: object({ certificate: text(pemExample) }),
-      handle: async (_request, { leader }) => ({ certificate: await leader.call("ca") }),
+      onLeader: async (_request, certificates) => ({ certificate: await certificates.ca() }),
     }),
     route("POST /argosy/v1/certificates", {
       summary: "Upload a certificate",
@@ -70,7 +71,7 @@ export const certificateRoutes = {
       response: certificateSchema,
       errors: { 409: "There are too many uploaded certificates" },
       event: (_request, { names }) => `certificate of ${names.join(", ")} uploaded`,
-      handle: ({ body }, { leader }) => leader.call("upload", body.pem),
+      onLeader: ({ body }, certificates) => certificates.upload(body.pem),
     }),
     route("POST /argosy/v1/certificates/renew", {
       summary: "Start renewing a certificate, or retry a failed order",
@@ -79,7 +80,7 @@ export const certificateRoutes = {
       response: certificateSchema,
       errors: { 404: "No route has this host", 409: "The certificate was uploaded" },
       event: ({ body }) => `renewal of the certificate of ${body.name} started`,
-      handle: ({ body }, { leader }) => leader.call("renew", body.name),
+      onLeader: ({ body }, certificates) => certificates.renew(body.name),
     }),
     route("POST /argosy/v1/certificates/remove", {
       summary: "Delete an uploaded or unused certificate",
@@ -88,11 +89,7 @@ export const certificateRoutes = {
       response: certificateSchema,
       errors: { 404: "Not found", 409: "A route uses the certificate" },
       event: ({ body }) => `certificate of ${body.name} removed`,
-      handle: ({ body }, { leader }) => leader.call("remove", body.name),
+      onLeader: ({ body }, certificates) => certificates.remove(body.name),
     }),
-    forwardingRoute("certificates", {
-      bodyLimit: 2 * bodyLimit,
-      commands: ({ leader }: CertificateRoutesModules) => leader,
-    }),
-  ],
+  ]),
 } satisfies RouteGroup<CertificateRoutesModules>;

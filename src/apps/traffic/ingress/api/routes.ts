@@ -1,6 +1,5 @@
 /** The API of HTTP routes, and of the settings of the ingress. */
 import type { FastifyRequest } from "fastify";
-import { grantOf } from "../../../../host/connections/connection-user.ts";
 import {
   admins,
   hosts,
@@ -24,7 +23,7 @@ import {
   view,
 } from "../../../../host/routes/schema/schema.ts";
 import { serviceErrors } from "../../../rollout/controller/api/errors.ts";
-import { forwardingRoute } from "../../../rollout/controller/api/forwarding.ts";
+import { withForwarding } from "../../../rollout/controller/api/forwarding.ts";
 import { closed } from "../../../rollout/controller/api/schemas.ts";
 import type { LeaderCommands } from "../../../rollout/controller/shell/leader-commands.ts";
 import { hasProject } from "../../../spec/model/grant.ts";
@@ -43,7 +42,7 @@ export interface IngressRoutesModules {
   readonly deliver: (request: FastifyRequest) => Promise<(string | null)[]>;
 }
 
-const route = routesWith<IngressRoutesModules>();
+const route = routesWith<IngressRoutesModules, IngressOperations>();
 const bodyLimit = 128 * 1024;
 const reading = { roles: viewers, permission: readsUnits };
 
@@ -95,7 +94,7 @@ const routeList = view<RouteList>("RouteList", {
 export const ingressRoutes = {
   tag: "Services",
   ...serviceErrors,
-  routes: [
+  routes: withForwarding("routes", { bodyLimit: 2 * bodyLimit }, [
     route("GET /argosy/v1/routes", {
       summary: "List the HTTP routes and the proxies that serve them",
       ...reading,
@@ -105,9 +104,8 @@ export const ingressRoutes = {
         services: optional(text("web.shop,api.shop", "Only those of these services, by their full names")),
       },
       response: routeList,
-      async handle(request, { leader }) {
-        const list = await leader.call("list", request.query.services?.split(","));
-        const grant = grantOf(request);
+      async onLeader({ query, grant }, ingress) {
+        const list = await ingress.list(query.services?.split(","));
         if (!grant) return list;
         return {
           routes: list.routes.filter(({ service }) => hasProject(grant, projectOf(service))),
@@ -120,7 +118,7 @@ export const ingressRoutes = {
       summary: "Get the settings of the proxies and of ACME",
       ...reading,
       response: settings,
-      handle: (_request, { leader }) => leader.call("settings"),
+      onLeader: (_request, ingress) => ingress.settings(),
     }),
     route("PUT /argosy/v1/ingress", {
       summary: "Change the settings of the proxies and of ACME",
@@ -132,11 +130,8 @@ export const ingressRoutes = {
       ),
       response: settings,
       event: () => "ingress settings changed",
-      handle: ({ body }, { leader }) => leader.call("configure", body.changes, body.reset === true),
-    }),
-    forwardingRoute("routes", {
-      bodyLimit,
-      commands: ({ leader }: IngressRoutesModules) => leader,
+      effect: "idempotent",
+      onLeader: ({ body }, ingress) => ingress.configure(body.changes, body.reset === true),
     }),
     route("GET /argosy/v1/host-proxy", {
       summary: "Get the state of one host's proxy",
@@ -158,5 +153,5 @@ export const ingressRoutes = {
       response: undescribed<{ values: (string | null)[] }>(),
       handle: async (request, { deliver }) => ({ values: await deliver(request) }),
     }),
-  ],
+  ]),
 } satisfies RouteGroup<IngressRoutesModules>;

@@ -622,7 +622,7 @@ test("a deployer's backups", options, async (t) => {
   const { world, lead, done, setup, hooks, reach, started } = await clusterOf(t, await initializedRestic(t));
   const grant = { projects: ["pr-*"], deleteData: true };
   const specs = [service("db", { volumes: [mount("a")] })];
-  await world.call("confined", grant, "deploy", [specs, false, {}, { project: "pr-1" }]);
+  await world.callWithin(grant, "deploy", specs, false, {}, { project: "pr-1" });
   await world.call("deploy", specs, false, {}, { project: "shop" });
   await world.pass();
   let skippedMs = 0;
@@ -631,7 +631,7 @@ test("a deployer's backups", options, async (t) => {
     wallMs: () => systemClock.wallMs(),
     at: (time, work) => systemClock.at(time - skippedMs, work),
   });
-  const ci = (operation, ...args) => backups.confined(grant, operation, args);
+  const ci = (operation, ...args) => backups.within(grant)[operation](...args);
   const volumesOf = async (job) => [...new Set((await done(job)).backups.map(({ volume }) => volume))].sort();
   await done(backups.setUp(setup));
 
@@ -669,9 +669,9 @@ test("a deployer's backups", options, async (t) => {
     ["backUp", "db.shop/a"],
     ["backUpProject", "shop"],
     ["list", "db.shop/a"],
-    ["remove", "pr-*"],
   ])
     await t.rejects(ci(...command), { code: "services.forbidden" }, command.join(" "));
+  t.notOk("remove" in backups.within(grant));
 
   const snapshots = (await done(backups.list(null))).backups.map(({ snapshot }) => snapshot);
   t.same(await volumesOf(backups.remove("pr-*", snapshots)), [], "a present volume keeps its backups");

@@ -149,7 +149,7 @@ test("a deployer reaches neither the host nor another project", async (t) => {
     "runJob",
   ])
     for (const name of ["web", "web.blog"]) await t.rejects(ci(command, name), /not found in shop/, command);
-  for (const command of ["switchProject", "rollbackProject", "rebalance", "confined"])
+  for (const command of ["switchProject", "rollbackProject"])
     await t.rejects(ci(command, "blog"), forbidden, command);
   t.throws(() => enter("web.blog@1"), /not found/);
 

@@ -113,10 +113,7 @@ test("a server removes a one-off replica whose host it cannot reach", async (t) 
       hosts: async () => hosts,
       registry: async () => ({ units: new Map([[unit, { target: "m2" }]]) }),
       leader: {
-        within() {
-          return this;
-        },
-        call: async (command: string) => calls.push(command) && { unit },
+        send: async ({ key }) => calls.push(key) && { unit },
       },
     });
     await t.rejects(session, error);

@@ -37,7 +37,7 @@ async function deployed(t, more = {}, containerMore = {}) {
   const calls: string[] = [];
   const services = {
     cluster: world.cluster(),
-    call: async (name, _, __, pin) => calls.push(`${name} ${pin.digest.at(-1)}`),
+    send: async ({ key }, { body }) => calls.push(`${key} ${body.pin.digest.at(-1)}`),
   };
   const update = (host, modules) =>
     new Updates({ clock: new HandClock(), logger: silent, hosts, ...host }, { services, ...modules }).run();

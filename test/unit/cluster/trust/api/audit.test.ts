@@ -42,6 +42,9 @@ test("only reads and the routine calls of hosts are left out", async (t) => {
   t.ok(isAudited("/machines/:id/report", "alice"));
   t.notOk(isAudited("/engine/services", "host:s2", { operation: "list", args: [] }));
   t.ok(isAudited("/engine/services", "host:s2", { operation: "remove", args: ["web"] }));
+  const forwarded = (method) => ({ command: `${method} /argosy/v1/services/:name`, request: {} });
+  t.notOk(isAudited("/engine/services", "host:s2", forwarded("GET")));
+  t.ok(isAudited("/engine/services", "host:s2", forwarded("DELETE")));
 });
 
 test("the details name what was changed", async (t) => {
@@ -85,4 +88,20 @@ test("the deletion of a range is logged with its end", async (t) => {
   await kv.deleteRange({ key });
   await kv.deleteRange({ key, range_end: Buffer.from("/_argosy/b") });
   t.strictSame(logged, [{ keys: "/_argosy/a" }, { keys: "/_argosy/a", rangeEnd: "/_argosy/b" }]);
+});
+
+test("the leader's entry names a forwarded command, its subject and its user, and no value", async (t) => {
+  const command = "POST /argosy/v1/services/:name/scale";
+  const request = { params: { name: "web.shop" }, body: { replicas: 2, password: "secret" }, user: "ann" };
+  t.strictSame(routeDetails({ command, request }, {}), {
+    replicas: "2",
+    name: "web.shop",
+    user: "ann",
+    command,
+  });
+  const deploy = { body: { services: [{ name: "db", environment: { KEY: "secret" } }] } };
+  t.strictSame(routeDetails({ command: "deploy", request: deploy }, {}), {
+    services: "db",
+    command: "deploy",
+  });
 });

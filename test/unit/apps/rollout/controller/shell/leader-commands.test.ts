@@ -1,11 +1,16 @@
 import { test } from "tap";
 import { NotWrittenError } from "../../../../../../src/apps/rollout/controller/shell/controller.ts";
 import { LeaderCommands } from "../../../../../../src/apps/rollout/controller/shell/leader-commands.ts";
+import { highestFormat, lowestFormat } from "../../../../../../src/base/format.ts";
 import { sleep } from "../../../../../../src/base/sleep.ts";
+import { effectOf } from "../../../../../../src/host/routes/core/leader-command.ts";
 import { KvError } from "../../../../../../src/store/state/errors.ts";
 import { PeerHttpError } from "../../../../../../src/units/shell/peer-http.ts";
+import { commandOf, receive, send } from "../../../../../support/leader-commands.ts";
 import { servicesWorld, spec } from "../../../../../support/services-world.ts";
 import { VirtualClock } from "../../../../../support/virtual-clock.ts";
+
+const services = { name: "services" };
 
 /** Sends a command through a follower to a leader that runs `attempt` for it. */
 async function forward(attempt) {
@@ -16,14 +21,15 @@ async function forward(attempt) {
       return attempt(++attempts, clock);
     }
   }
-  const leader = new LeaderCommands("services", {});
+  const leader = new LeaderCommands(services, {});
   leader.lead({ isClosed: false }, () => new Operations());
-  const follower = new LeaderCommands("services", {
+  const follower = new LeaderCommands(services, {
     clock,
+    format: () => highestFormat,
     leader: { leader: async () => ({ self: false, url: "http://leader" }) },
-    http: { request: (_url, { body }) => leader.perform(body) },
+    http: { request: (url, { body }) => receive(leader, url, body) },
   });
-  const outcome = follower.call("deploy").catch((error) => error.message);
+  const outcome = send(follower, "POST /deploys").catch((error) => error.message);
   await clock.pass(20_000, 50);
   return { outcome: await outcome, attempts };
 }
@@ -56,8 +62,15 @@ test("a write with an unknown outcome is not repeated", async (t) => {
 
 const failure = (detail) => Promise.reject(new PeerHttpError("failed", { status: null, ...detail }));
 const rejection = async (code) => ({ error: { code, message: "rejected" } });
-const repeatable = ["list", "scale"];
-const all = [...repeatable, "deploy", "rollback", "restart", "runJob", "remove"];
+const repeatable = ["GET /services", "POST /services/:name/scale"];
+const all = [
+  ...repeatable,
+  "POST /deploys",
+  "POST /services/:name/rollback",
+  "POST /services/:name/restart",
+  "POST /services/:name/runs",
+  "DELETE /services/:name",
+];
 
 for (const [what, respond, expected] of [
   ["refuses the connection", () => failure({ isUnsent: true }), all],
@@ -72,20 +85,46 @@ for (const [what, respond, expected] of [
   ["cannot confirm its write", () => rejection("services.unavailable"), repeatable],
   ["rejects the command", () => rejection("services.conflict"), []],
 ])
-  test(`the commands that reach the next leader if the previous one ${what}`, async (t) => {
-    const clock = new VirtualClock();
-    const repeated = [];
-    for (const operation of all) {
-      let url = "http://old";
-      const request = async (target, options) => {
-        url = "http://new";
-        return target.startsWith(url) ? { result: repeated.push(operation) } : respond(options);
-      };
-      const modules = { clock, leader: { leader: async () => ({ url }) }, http: { request } };
-      await Promise.allSettled([
-        new LeaderCommands("services", modules).call(operation),
-        clock.pass(2000, 50),
-      ]);
-    }
-    t.same(repeated, expected);
-  });
+  for (const format of [lowestFormat, highestFormat])
+    test(`in format ${format}, the commands that reach the next leader if the previous one ${what}`, async (t) => {
+      const clock = new VirtualClock();
+      const repeated = [];
+      for (const key of all) {
+        let url = "http://old";
+        const request = async (target, options) => {
+          url = "http://new";
+          return target.startsWith(url) ? { result: repeated.push(key) } : respond(options);
+        };
+        const modules = {
+          clock,
+          format: () => format,
+          leader: { leader: async () => ({ url }) },
+          http: { request },
+        };
+        await Promise.allSettled([send(new LeaderCommands(services, modules), key), clock.pass(2000, 50)]);
+      }
+      t.same(repeated, expected);
+    });
+
+test("the leader confines a deployer, whatever another agent has forwarded", async (t) => {
+  const target = (grant) => ({ list: async () => ({ grant }), rebalance: async () => "moved" });
+  const leader = new LeaderCommands({ ...services, confine: (_all, grant) => target(grant) }, {});
+  leader.lead({ isClosed: false }, () => target(null));
+  const grant = { projects: ["shop"] };
+  const run = (command, request) =>
+    receive(leader, "/services", {
+      command: command.replace(" ", " /argosy/v1"),
+      request: { body: {}, ...request },
+    });
+  t.same(await run("GET /services", { grant }), { result: { grant } });
+  t.same(await run("POST /rebalance", {}), { result: "moved" });
+  t.match(await run("POST /rebalance", { grant }), { error: { code: "services.forbidden" } });
+  t.match(await run("POST /unknown", {}), { error: { message: /does not know this command/ } });
+});
+
+test("a dry run is a read", async (t) => {
+  const deploy = commandOf("POST /deploys");
+  t.equal(effectOf(deploy, { body: { dryRun: true } }), "read");
+  t.equal(effectOf(deploy, { body: { dryRun: false } }), "change");
+  t.equal(effectOf(commandOf("POST /rebalance"), { body: { dryRun: true } }), "change", "unless it has none");
+});

@@ -30,7 +30,7 @@ async function open(t) {
     };
     const args = [specs, dryRun, {}, application, user];
     const response = await (user === "ci"
-      ? world.call("confined", grant, "deploy", args)
+      ? world.callWithin(grant, "deploy", ...args)
       : world.call("deploy", ...args));
     await world.pass(5000);
     return response;
