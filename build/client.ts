@@ -1,14 +1,14 @@
 /** The npm package `argosy-client`: src/main.ts as plain JavaScript, without the modules that need a Linux host. */
-import { copyFile, mkdtemp, readFile, rm, writeFile } from "node:fs/promises";
+import { copyFile, mkdtemp, readdir, readFile, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join, relative } from "node:path";
 import * as esbuild from "esbuild";
+import { create, type WriteEntry } from "tar";
 import { bundleDashboard } from "./dashboard.ts";
 import { libraryPatches } from "./library-patches.ts";
 import { licensesName, licensesText, packagesOf } from "./licenses.ts";
 import { root } from "./platform.ts";
 import { sourceCommit } from "./sources.ts";
-import { tarballOf } from "./tarball.ts";
 
 /** Modules below src/ whose `import()` fails in the client, each with what the error calls it. */
 const hostOnly: Readonly<Record<string, string>> = {
@@ -76,11 +76,25 @@ export async function buildClient(
     for (const [file, content] of Object.entries(files)) await writeFile(join(tree, file), content);
     for (const script of Object.values(manifest.bin))
       await copyFile(`${root}build/runtime/client-start.mjs`, join(tree, script));
-    await writeFile(join(directory, name), tarballOf(tree));
+    await pack(work, join(directory, name));
     return name;
   } finally {
     await rm(work, { recursive: true, force: true });
   }
+}
+
+/** Packs `package/` of the directory. The same files give the same archive, on Linux and on macOS. */
+async function pack(directory: string, file: string): Promise<void> {
+  const entries = await readdir(join(directory, "package"), { recursive: true, withFileTypes: true });
+  const paths = entries
+    .filter((entry) => entry.isFile())
+    .map((entry) => relative(directory, join(entry.parentPath, entry.name)));
+  const onWriteEntry = (entry: WriteEntry): void => {
+    // `portable` would keep what the umask has removed.
+    entry.stat!.mode = 0o100644;
+  };
+  const mtime = new Date(Date.UTC(2000, 0));
+  await create({ cwd: directory, file, gzip: true, portable: true, mtime, onWriteEntry }, paths.sort());
 }
 
 /** Returns the source files. */
