@@ -2,6 +2,7 @@
 import { detectedBy, type Mutant } from "./mutant.ts";
 
 const core = "src/apps/rollout/controller/core";
+const deploy = "src/apps/deploy/services/core";
 const slots = "test/unit/apps/data/volumes/slots.test.ts";
 const replicaSet = "test/unit/apps/rollout/controller/replica-set.test.ts";
 const badRelease = "test/unit/apps/rollout/controller/shell/bad-release.test.ts";
@@ -13,7 +14,7 @@ export const deployMutants: readonly Mutant[] = [
   {
     name: "binding-ignores-rename",
     what: "a renamed service gets a new volume",
-    file: `${core}/slots/binding.ts`,
+    file: `${deploy}/slots/binding.ts`,
     find: "onlyOwnerOf(free, claimants.length, spec, catalog) ??",
     replace: "",
     ...randomEdits,
@@ -22,7 +23,7 @@ export const deployMutants: readonly Mutant[] = [
   {
     name: "binding-ignores-readers",
     what: "a reader does not follow a host path to its host",
-    file: `${core}/slots/binding.ts`,
+    file: `${deploy}/slots/binding.ts`,
     find: 'return mount.source !== "/" &&',
     replace: 'return !mount.readOnly && mount.source !== "/" &&',
     ...randomEdits,
@@ -31,7 +32,7 @@ export const deployMutants: readonly Mutant[] = [
   {
     name: "loss-not-refused",
     what: "a deploy drops the mount of a volume with data unasked",
-    file: `${core}/slots/losses.ts`,
+    file: `${deploy}/slots/losses.ts`,
     find: "if (losses.length === 0) return;",
     replace: "if (losses.length >= 0) return;",
     ...randomEdits,
@@ -86,7 +87,7 @@ export const deployMutants: readonly Mutant[] = [
   {
     name: "binding-forgets-sharing",
     what: "a shared volume becomes per-replica when a file no longer states its kind",
-    file: `${core}/slots/binding.ts`,
+    file: `${deploy}/slots/binding.ts`,
     find: "?.mount.sharing ?? directories[0]?.sharing;",
     replace: "?.mount.sharing;",
     ...detectedBy(slots, "the sharing of a volume changes only when the file says so"),
@@ -119,7 +120,7 @@ export const deployMutants: readonly Mutant[] = [
   {
     name: "primary-stays-after-demotion",
     what: "a primary that fails its check keeps the traffic until another passes",
-    file: `${core}/primary.ts`,
+    file: `${core}/members/primary.ts`,
     find: "const listed = possible.find(",
     replace: "const listed = candidates.find(",
     ...detectedBy(replicaSet, "traffic follows the primary"),
@@ -127,7 +128,7 @@ export const deployMutants: readonly Mutant[] = [
   {
     name: "primary-rival-takes-over",
     what: "a second primary gets the traffic when the agent of the first stops",
-    file: `${core}/primary.ts`,
+    file: `${core}/members/primary.ts`,
     find: "passes(replica) && !known.includes(replica.name)",
     replace: "passes(replica)",
     ...detectedBy(replicaSet, "a second primary gets no traffic when the agent of the first stops"),
@@ -143,7 +144,7 @@ export const deployMutants: readonly Mutant[] = [
   {
     name: "release-ends-before-counts",
     what: "a short rollout succeeds before its failed requests are reported",
-    file: `${core}/regression.ts`,
+    file: `${core}/traffic/regression.ts`,
     find: "if (!isLate && awaitsFirstCounts(",
     replace: "if (isLate && awaitsFirstCounts(",
     ...detectedBy(badRelease, "a short rollout with late failures is rolled-back"),
@@ -151,7 +152,7 @@ export const deployMutants: readonly Mutant[] = [
   {
     name: "confinement-skips-rollback",
     what: "a deployer can roll back to an operator's privileged version",
-    file: `${core}/confinement.ts`,
+    file: `${deploy}/confinement.ts`,
     find: "version ?? catalog.version(state.name, state.target.version);",
     replace: "catalog.version(state.name, state.stable?.version) ?? version;",
     ...detectedBy(deployers, "what an operator deployed"),
@@ -159,7 +160,7 @@ export const deployMutants: readonly Mutant[] = [
   {
     name: "confinement-compares-whole-routes",
     what: "a deployer can add a path to another project's host name",
-    file: `${core}/claims.ts`,
+    file: `${deploy}/claims.ts`,
     find: "hostsOverlap(route, claim.route)",
     replace: "routeId(route) === routeId(claim.route)",
     ...detectedBy(deployers, "a deployer reaches neither the host nor another project"),
@@ -167,7 +168,7 @@ export const deployMutants: readonly Mutant[] = [
   {
     name: "confinement-forgets-one-offs",
     what: "a deployer can change a secret that a privileged one-off replica still uses",
-    file: `${core}/confinement.ts`,
+    file: `${deploy}/confinement.ts`,
     find: "...catalog.unitsOf(name).map(({ requirements }) => requirements.replica?.version),",
     replace: "",
     ...detectedBy(deployers, "a one-off replica of an earlier version keeps its secrets protected"),
@@ -175,7 +176,7 @@ export const deployMutants: readonly Mutant[] = [
   {
     name: "claims-skip-operators",
     what: "an operator's route lands above one that a deployer has taken",
-    file: `${core}/claims.ts`,
+    file: `${deploy}/claims.ts`,
     find: "owner.isInUse && owner.isConfined",
     replace: "false",
     ...mixedCommands,
@@ -183,7 +184,7 @@ export const deployMutants: readonly Mutant[] = [
   {
     name: "budget-counts-only-the-command",
     what: "each service may use the whole budget",
-    file: `${core}/budget.ts`,
+    file: `${deploy}/budget.ts`,
     find: "used + added <= grant",
     replace: "added <= grant",
     ...mixedCommands,

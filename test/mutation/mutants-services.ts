@@ -80,14 +80,14 @@ export const serviceMutants: readonly Mutant[] = [
   {
     name: "stop-without-confirmation",
     what: "a replica is stopped before every host has removed it from its balancer",
-    file: `${core}/traffic.ts`,
+    file: `${core}/traffic/traffic.ts`,
     find: "if (!isOverdue && !isConfirmed)",
     replace: "if (!plan)",
   },
   {
     name: "traffic-before-healthy",
     what: "a replica gets traffic while it is still starting",
-    file: `${core}/traffic.ts`,
+    file: `${core}/traffic/traffic.ts`,
     find: "|| isAdopted",
     replace: '|| replica.health === "starting"',
   },
@@ -101,7 +101,7 @@ export const serviceMutants: readonly Mutant[] = [
   {
     name: "tick-not-claimed",
     what: "a job's tick is started without being recorded",
-    file: `${core}/job.ts`,
+    file: `${core}/jobs/job.ts`,
     find: "plan.set({ lastTick: tick });",
     replace: "",
   },
