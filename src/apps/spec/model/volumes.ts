@@ -56,6 +56,8 @@ export interface Task {
   readonly to: string;
   readonly startedAt: number;
   readonly problem: string | null;
+  /** It failed only because the leader changed, so its operation may start it again. */
+  readonly isInterrupted?: true;
   /** The move stops its member of a replica set only while the others are stable. */
   readonly inTurn?: true;
   /** The volume's `subvolume` if the task succeeds. */

@@ -143,12 +143,23 @@ export function advance({ records }: Change, volumes: readonly Volume[], phase: 
   return running.map((volume) => records.put({ ...volume, task: { ...volume.task!, phase } }));
 }
 
-export function fail({ records, write }: Change, volumes: readonly Volume[], problem: string): void {
+export interface Failure {
+  readonly problem: string;
+  readonly isInterrupted?: true;
+}
+
+/** The failure of a task that an earlier leader began. */
+export const interruption: Failure = {
+  problem: "the leader changed; the data is as it was, so run the command again",
+  isInterrupted: true,
+};
+
+export function fail({ records, write }: Change, volumes: readonly Volume[], failure: Failure): void {
   const running = stillRunning(records, volumes);
   for (const volume of running)
-    records.put({ ...volume, task: { ...volume.task!, phase: "failed", problem } });
+    records.put({ ...volume, task: { ...volume.task!, phase: "failed", ...failure } });
   if (running[0])
-    write.event(running[0].owner, `${running[0].task!.kind} of ${idsOf(running)} failed: ${problem}`);
+    write.event(running[0].owner, `${running[0].task!.kind} of ${idsOf(running)} failed: ${failure.problem}`);
 }
 
 /** Whether the controller has removed every replica on these volumes, and their host has stopped them or is gone. */

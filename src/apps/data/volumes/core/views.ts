@@ -91,9 +91,6 @@ export interface MoveRequest {
   readonly dryRun?: boolean | undefined;
 }
 
-/** The problem of a task that a new leader has cancelled. A stored task has no error code, so this text identifies the case. */
-export const leaderChangedProblem = "the leader changed; the data is as it was, so run the command again";
-
 /** The part of an operation's result that describes its current task. */
 export interface TaskProgress {
   readonly task: TaskStart | null;

@@ -46,12 +46,14 @@ import {
   begin,
   type Change,
   commit,
+  type Failure,
   fail,
+  interruption,
   mustStayStopped,
   replacesData,
   volumeLimits,
 } from "../core/tasks.ts";
-import { leaderChangedProblem, progressOn, type TaskStart } from "../core/views.ts";
+import { progressOn, type TaskStart } from "../core/views.ts";
 import { endLease } from "../standby/shell/revocation.ts";
 import type { Directory, Transfer, VolumeHosts } from "./ports.ts";
 
@@ -255,7 +257,7 @@ export class VolumeLeader {
     const decide = (change: Change): TaskStart => {
       const { volumes: chosen, to, inTurn, isFromPool } = choose(change);
       interrupted = this.#orphansOf(request.record?.replaces);
-      fail(change, interrupted, leaderChangedProblem);
+      fail(change, interrupted, interruption);
       const volumes = chosen.map((volume) => change.records.current(volume) ?? volume);
       const phase = interrupted.some(mustStayStopped) ? "stopping" : "copying";
       assertNoTask(volumes, kind);
@@ -323,7 +325,7 @@ export class VolumeLeader {
   /** Ends an interrupted attempt that its operation does not repeat, which restarts the replicas. */
   async abandon(attempt: TaskStart): Promise<void> {
     const volumes = this.#orphansOf(attempt);
-    if (volumes.length > 0) await this.#fail(volumes, leaderChangedProblem);
+    if (volumes.length > 0) await this.#fail(volumes, interruption);
   }
 
   /** Leaves a task to its operation if the replicas must stay stopped until the next attempt. */
@@ -336,7 +338,7 @@ export class VolumeLeader {
       .allVolumes()
       .filter((volume) => this.isOrphan(volume) && !awaitsAttempt(volume));
     for (const volumes of Map.groupBy(orphans, ({ task, machine }) => `${task!.id} ${machine}`).values())
-      await this.#fail(volumes, leaderChangedProblem);
+      await this.#fail(volumes, interruption);
   }
 
   async #run(own: OwnTask, procedure: (task: RunningTask) => Promise<void>): Promise<void> {
@@ -363,7 +365,7 @@ export class VolumeLeader {
       // A bug here must not leave a database stopped.
       if (!(cause instanceof AgentError))
         this.modules.logger.error({ error }, "volume task failed unexpectedly");
-      await this.#fail(volumes, messageOf(cause).slice(0, problemLengthMax));
+      await this.#fail(volumes, { problem: messageOf(cause).slice(0, problemLengthMax) });
     } finally {
       stopWatching();
     }
@@ -401,11 +403,11 @@ export class VolumeLeader {
   }
 
   /** Repeats until it is recorded, because the replicas wait for that. */
-  async #fail(volumes: readonly Volume[], problem: string): Promise<void> {
+  async #fail(volumes: readonly Volume[], failure: Failure): Promise<void> {
     const { clock } = this.modules;
     const { id, kind } = volumes[0]!.task!;
     for (;;) {
-      const isRecorded = await this.step((change) => fail(change, volumes, problem)).then(
+      const isRecorded = await this.step((change) => fail(change, volumes, failure)).then(
         () => true,
         (error: unknown) => {
           if (!(error instanceof AgentError || this.signal.aborted)) throw error;

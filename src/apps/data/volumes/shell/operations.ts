@@ -19,9 +19,8 @@ import {
 } from "../core/commands.ts";
 import { viewOf } from "../core/describe.ts";
 import { findVolume, isLive } from "../core/groups.ts";
-import { directoryAt, forget } from "../core/tasks.ts";
+import { directoryAt, forget, interruption } from "../core/tasks.ts";
 import {
-  leaderChangedProblem,
   type MoveRequest,
   noTask,
   type RestorePoint,
@@ -182,7 +181,7 @@ export class VolumeOperations {
     const { request, subject, result } = operation.record;
     await finishTask(operation, this.leader, (record) => {
       // Only the client has the archive.
-      if (request.kind === "import") throw conflict(leaderChangedProblem);
+      if (request.kind === "import") throw conflict(interruption.problem);
       // The client has been told the host.
       const again =
         request.kind === "remove-volume" ? request : { ...request, to: request.to ?? result.task!.host };

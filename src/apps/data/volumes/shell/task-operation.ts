@@ -2,10 +2,10 @@
 
 import { conflict, ServiceError } from "../../../../cluster/records/core/service-error.ts";
 import type { RunningOperation } from "../../../rollout/operations/shell/runner.ts";
-import { isRunning, volumeId } from "../../../spec/model/volumes.ts";
+import { isRunning, type Task, volumeId } from "../../../spec/model/volumes.ts";
 import { isLive } from "../core/groups.ts";
-import { mustStayStopped } from "../core/tasks.ts";
-import { leaderChangedProblem, phaseText, type TaskProgress, type TaskStart } from "../core/views.ts";
+import { interruption, mustStayStopped } from "../core/tasks.ts";
+import { phaseText, type TaskProgress, type TaskStart } from "../core/views.ts";
 import type { TaskRecorder, VolumeLeader } from "./leader.ts";
 
 /** Each attempt may stop the replica. */
@@ -31,11 +31,11 @@ export async function finishTask(
   if (!operation.record.result.task) await start({ save });
   for (;;) {
     const { task, attempts } = operation.record.result;
-    const { problem } = await operation.untilDone(() => followTask(task!, operation, leader));
+    const { problem, isInterrupted } = await operation.untilDone(() => followTask(task!, operation, leader));
     if (problem === null) return task!;
     try {
       operation.signal.throwIfAborted();
-      if (problem !== leaderChangedProblem || attempts.length >= attemptsMax) throw conflict(problem);
+      if (!isInterrupted || attempts.length >= attemptsMax) throw conflict(problem);
       await awaitSource(task!, operation, leader);
       await start({ save, replaces: task });
     } catch (error) {
@@ -66,7 +66,7 @@ function followTask(
   { task: id, volumes, host }: TaskStart,
   { signal, show, record }: RunningOperation<unknown, TaskProgress>,
   leader: VolumeLeader,
-): { problem: string | null } | null {
+): Pick<Task, "problem" | "isInterrupted"> | null {
   const volume = leader.cluster.catalog.allVolumes().find((each) => volumeId(each) === volumes[0]);
   if (!volume) {
     const isRemoval = record.kind === "remove" || record.kind === "remove-volume";
@@ -78,9 +78,8 @@ function followTask(
     return {
       problem: `another task has started, so the result is unknown; see agent volume status ${volumes[0]}`,
     };
-  const { problem } = task;
-  if (!isRunning(task)) return { problem };
-  if (leader.isOrphan(volume) && mustStayStopped(volume)) return { problem: leaderChangedProblem };
+  if (!isRunning(task)) return task;
+  if (leader.isOrphan(volume) && mustStayStopped(volume)) return interruption;
   // Half a deletion is of no use.
   if (signal.aborted && (task.kind !== "remove" || task.phase === "stopping"))
     leader.abort(volume, "it was cancelled; the data is as it was");
