@@ -60,15 +60,18 @@ export function auditedFields(message: unknown): Record<string, string> {
 
 /** Either body may be JSON text. */
 export function routeDetails(requestBody: unknown, responseBody: unknown): object {
-  const { command, request: forwarded } = fieldsOf(parsed(requestBody));
-  if (typeof command !== "string" || forwarded === undefined) return bodyDetails(requestBody, responseBody);
-  // Another agent has forwarded a command to the leader.
-  const { params, body, user } = fieldsOf(forwarded);
-  return {
-    ...bodyDetails(body, responseBody),
-    ...auditedFields({ ...fieldsOf(params), user }),
-    command: command.slice(0, textMax),
-  };
+  const request = parsed(requestBody);
+  // The body's own fields come last, so that a client cannot hide them by adding those of a forwarded command.
+  return { ...forwardedDetails(request), ...bodyDetails(request, responseBody) };
+}
+
+/** Of a command that another agent has forwarded to the leader. */
+function forwardedDetails(requestBody: unknown): object {
+  const { command, request } = fieldsOf(requestBody);
+  if (typeof command !== "string") return {};
+  const { params, body } = fieldsOf(request);
+  const named = { ...auditedFields(params), ...auditedFields(request) };
+  return { ...bodyDetails(body, null), ...named, command: command.slice(0, textMax) };
 }
 
 function bodyDetails(requestBody: unknown, responseBody: unknown): object {
