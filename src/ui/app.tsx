@@ -39,7 +39,7 @@ const applications: readonly Entry[] = [
   ["logs", "Logs", "logs"],
 ];
 const infrastructure: readonly Entry[] = [
-  ["machines", "Machines", "machines"],
+  ["machines", "Hosts", "machines"],
   ["network", "Network", "network"],
   ["units", "Units", "units"],
   ["raft", "Raft", "raft"],

@@ -514,7 +514,7 @@ test("the dashboard", { skip: (await skipReason()) ?? podmanSkipReason() ?? noBr
 
   step("machines: capacity, drain and undrain", { needs: [web, project] }, async (t) => {
     await agent(`machine metadata h2 'note=${markup}'`);
-    await go("Machines");
+    await go("Hosts");
     await row("h2", /\d of \d/, "iB of").waitFor();
     await check(t, "machines");
     await act("Drain", row("h2"));
@@ -531,7 +531,7 @@ test("the dashboard", { skip: (await skipReason()) ?? podmanSkipReason() ?? noBr
     await confirm("Undrain");
     await see(/^up$/);
 
-    await go("Machines");
+    await go("Hosts");
     await click("link", "h1");
     await click("button", "Drain");
     await dialog()
@@ -676,8 +676,8 @@ test("the dashboard", { skip: (await skipReason()) ?? podmanSkipReason() ?? noBr
         ["Operations"],
         ["Raft"],
         ["Units", "picky.service"],
-        ["Machines"],
-        ["Machines", "h1"],
+        ["Hosts"],
+        ["Hosts", "h1"],
         ["Network"],
         ["Keys"],
       ];
@@ -803,7 +803,7 @@ test("the dashboard", { skip: (await skipReason()) ?? podmanSkipReason() ?? noBr
   step("the page of a failover", { needs: [standby, lostLeader], skip: poolSkipReason() }, async (t) => {
     await go("Operations");
     await row("failover notes", "succeeded").getByRole("link").click();
-    await see("To machine");
+    await see("To host");
     await page.getByLabel("Events of the period").getByText(`from ${victim.name}`).first().waitFor();
     t.notMatch(await page.locator("main").textContent(), /\dT\d\d:\d\d:\d\dZ/, "times are local");
     await check(t, "failover");
@@ -833,7 +833,7 @@ test("the dashboard", { skip: (await skipReason()) ?? podmanSkipReason() ?? noBr
       t.notMatch(await page.locator("main").textContent(), /healthy, |No \w+ yet|Nothing|No changes/);
     };
     await claimsNothing("Overview");
-    for (const section of ["Services", "Routes", "Volumes", "Operations", "Logs", "Machines", "Units"]) {
+    for (const section of ["Services", "Routes", "Volumes", "Operations", "Logs", "Hosts", "Units"]) {
       await go(section);
       await page.getByRole("heading", { level: 1, name: section }).waitFor();
       await claimsNothing(section);

@@ -59,7 +59,7 @@ export function BackupSettings({ live }: { live: Live<BackupStatus> }): JSX.Elem
       <Loaded live={live}>
         {({ repository, schedule, nextRunAt, verifiedAt, keep, problems }) =>
           repository === null ? (
-            <NotSetUp risk="A volume without a standby is lost with its machine." />
+            <NotSetUp risk="A volume without a standby is lost with its host." />
           ) : (
             <>
               <Notices texts={problems} />
@@ -138,7 +138,7 @@ function BackupList({ id, lastBackupAt }: VolumeView): JSX.Element {
                 note: ({ time }) => ago(time, Date.now()),
               },
               { title: "Kind", cell: ({ kind }) => kind },
-              { title: "Machine", cell: ({ host }) => <Name text={host} /> },
+              { title: "Host", cell: ({ host }) => <Name text={host} /> },
               {
                 title: "Snapshot",
                 cell: ({ snapshot }) => <span class="mono">{visible(snapshot.slice(0, 8))}</span>,

@@ -29,7 +29,7 @@ export function HostLossCard({ status }: { status: ProjectStatus | undefined }):
         keyOf={({ host }) => host}
         empty={<Empty title="No host has a replica or a volume of this project" />}
         columns={[
-          { title: "Machine", cell: ({ host }) => <Name text={host} /> },
+          { title: "Host", cell: ({ host }) => <Name text={host} /> },
           {
             title: "The project",
             kind: "text",

@@ -49,7 +49,7 @@ export function Images(): JSX.Element {
                   { title: "Size", cell: ({ size }) => <span class="amount">{sizeText(size)}</span> },
                   {
                     title: "Present on",
-                    cell: ({ hosts }) => plural(hosts.length, "machine"),
+                    cell: ({ hosts }) => plural(hosts.length, "host"),
                   },
                 ]}
               />

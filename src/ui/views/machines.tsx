@@ -37,18 +37,18 @@ export function Machines({ status, mayOperate }: Cluster): JSX.Element {
   const isUncertain = useIsUncertain();
   return (
     <Page
-      title="Machines"
+      title="Hosts"
       actions={status.quorum && !isUncertain && <span class="muted">{visible(status.quorum.text)}</span>}
     >
       <div class="card">
         <Table
-          label="machines"
+          label="hosts"
           rows={worstFirst(hostsOf(status), ({ state }) => state)}
           keyOf={({ id }) => id}
           textOf={(host) =>
             `${host.name} ${host.address} ${host.role} ${host.state.label} ${metadataOf(host)}`
           }
-          empty={<Empty title="No machine is reporting" />}
+          empty={<Empty title="No host is reporting" />}
           columns={[
             {
               title: "Name",
@@ -79,7 +79,7 @@ export function Machines({ status, mayOperate }: Cluster): JSX.Element {
 }
 
 export function Machine({ id, ...cluster }: Cluster & { id: string }): JSX.Element {
-  const parent = ["Machines", linkTo("machines")] as const;
+  const parent = ["Hosts", linkTo("machines")] as const;
   const host = hostsOf(cluster.status).find((each) => each.id === id);
   const usage = useUsage();
   const problems = useProblems();
@@ -87,8 +87,8 @@ export function Machine({ id, ...cluster }: Cluster & { id: string }): JSX.Eleme
   const measured = usage?.hosts.find(({ machineId }) => machineId === id);
   if (!host)
     return (
-      <Page title="Machine" parent={parent}>
-        <Empty title="The cluster has no such machine">It may have left or been removed.</Empty>
+      <Page title="Host" parent={parent}>
+        <Empty title="The cluster has no such host">It may have left or been removed.</Empty>
       </Page>
     );
   return (
@@ -133,7 +133,7 @@ export function Machine({ id, ...cluster }: Cluster & { id: string }): JSX.Eleme
         <UnitTable
           {...cluster}
           units={cluster.status.units.filter(({ machine }) => machine === id)}
-          empty={<Empty title="Nothing is scheduled to this machine" />}
+          empty={<Empty title="Nothing is scheduled to this host" />}
         />
       </Card>
       <Card title="Identity and metadata">
@@ -203,11 +203,11 @@ function Drain({ id, name, machine }: Host): JSX.Element | null {
     });
   return machine.draining ? (
     <Action label="Undrain" question={`Undrain ${name}?`} run={() => patch("remove")}>
-      <p>The machine accepts units again. {undrainEffect}</p>
+      <p>The host accepts units again. {undrainEffect}</p>
     </Action>
   ) : (
     <Action label="Drain" question={`Drain ${name}?`} look="danger" run={() => patch("add")}>
-      <p>The machine accepts no new units, and those that fit elsewhere move.</p>
+      <p>The host accepts no new units, and those that fit elsewhere move.</p>
       <Staying id={id} />
     </Action>
   );

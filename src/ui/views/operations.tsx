@@ -138,7 +138,7 @@ function Details({ view, mayOperate, services }: Cluster & { view: OperationView
             ),
           ],
           ["User", user && visible(user)],
-          ["To machine", task ? visible(task.host) : null],
+          ["To host", task ? visible(task.host) : null],
           ["Volumes", task ? visible(task.volumes.join(", ")) : null],
           ["Started", localTimeText(startedAt)],
           ["Ended", finishedAt && localTimeText(finishedAt)],
@@ -168,7 +168,7 @@ function Details({ view, mayOperate, services }: Cluster & { view: OperationView
                 cell: ({ name }) => <NameLink href={linkTo("services", name)} text={name} />,
               },
               { title: "Version", cell: ({ version }) => version },
-              { title: "Machines", cell: ({ hosts }) => visible(hosts.join(", ")) },
+              { title: "Hosts", cell: ({ hosts }) => visible(hosts.join(", ")) },
             ]}
           />
         </Card>

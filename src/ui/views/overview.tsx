@@ -51,8 +51,8 @@ export function Overview({ status, services, mayOperate }: Cluster): JSX.Element
       actions={
         <a href={linkTo("machines")}>
           {isUncertain
-            ? plural(hosts.length, "machine")
-            : `${count(up.length)} of ${plural(hosts.length, "machine")} up`}
+            ? plural(hosts.length, "host")
+            : `${count(up.length)} of ${plural(hosts.length, "host")} up`}
         </a>
       }
     >
@@ -82,7 +82,7 @@ export function Overview({ status, services, mayOperate }: Cluster): JSX.Element
         </div>
       )}
       {showAll}
-      <UsageCharts title="Usage of all machines" of={{}} usage={usage} mayOperate={mayOperate} />
+      <UsageCharts title="Usage of all hosts" of={{}} usage={usage} mayOperate={mayOperate} />
       <Events />
     </Page>
   );

@@ -66,7 +66,7 @@ export function PeriodCard({ of, period, services, mayOperate, onChange }: Perio
   const sources = [...projects.map((project) => `project:${project}`), ...own.map(({ name }) => name)];
   return (
     <Card
-      title={of.host ? "Selected period, on all machines" : "Selected period"}
+      title={of.host ? "Selected period, on all hosts" : "Selected period"}
       actions={
         <>
           {field("From", "since")}

@@ -22,10 +22,10 @@ export function Placement({ title, hosts, error }: Props): JSX.Element {
             label="reasons"
             rows={[...Map.groupBy(all, ({ obstacle }) => obstacle ?? "eligible")]}
             keyOf={([reason]) => reason}
-            empty={<Empty title="No machine is reporting" />}
+            empty={<Empty title="No host is reporting" />}
             columns={[
               {
-                title: "Machines",
+                title: "Hosts",
                 cell: ([, group]) =>
                   visible(
                     group

@@ -229,7 +229,7 @@ function Rollout({
           },
           { title: "Slot", cell: ({ slot }) => slot },
           {
-            title: "Machine",
+            title: "Host",
             cell: ({ host, machineId, address }) =>
               machineId && (
                 <>
@@ -279,7 +279,7 @@ function Runs({ service, mayOperate }: Props): JSX.Element {
             title: "Duration",
             cell: ({ startedAt, finishedAt }) => duration((finishedAt ?? Date.now()) - startedAt),
           },
-          { title: "Machine", cell: ({ host }) => visible(host ?? "") },
+          { title: "Host", cell: ({ host }) => visible(host ?? "") },
           mayOperate && { title: "Logs", kind: "end", cell: ({ unit }) => <LogsLink unit={unit} /> },
         ]}
       />

@@ -77,7 +77,7 @@ export function UnitTable({
       columns={[
         { title: "Name", cell: ({ name }) => <NameLink href={linkOf(name)} text={name} /> },
         { title: "Status", cell: (unit) => <Badge {...unitState(unit)} /> },
-        { title: "Machine", cell: ({ machine }) => machineLink(machine) },
+        { title: "Host", cell: ({ machine }) => machineLink(machine) },
         { title: "Restarts", cell: restartsOf },
         cluster.mayOperate && { title: "Logs", kind: "end", cell: ({ name }) => <LogsLink unit={name} /> },
       ]}
@@ -106,12 +106,12 @@ export function Unit({ name, ...cluster }: Cluster & { name: string }): JSX.Elem
       </a>
       {unit.desired === "launched" && (
         <Action label="Restart" question={`Restart ${name}?`} run={restart}>
-          <p>The unit stops if it runs, and starts again on the same machine.</p>
+          <p>The unit stops if it runs, and starts again on the same host.</p>
         </Action>
       )}
       {unit.desired === "launched" ? (
         <Action label="Stop" question={`Stop ${name}?`} look="danger" run={() => set("loaded")}>
-          <p>The unit stops, and stays loaded on its machine.</p>
+          <p>The unit stops, and stays loaded on its host.</p>
         </Action>
       ) : (
         <Action label="Start" question={`Start ${name}?`} look="primary" run={() => set("launched")}>
@@ -130,7 +130,7 @@ export function Unit({ name, ...cluster }: Cluster & { name: string }): JSX.Elem
             {unit && (
               <Facts
                 facts={[
-                  ["Machine", machineLinks(cluster.status)(unit.machine) ?? "none"],
+                  ["Host", machineLinks(cluster.status)(unit.machine) ?? "none"],
                   ["Desired state", unit.desired],
                   [
                     "systemd state",

@@ -97,7 +97,7 @@ function VolumeTable({
         },
         { title: "State", cell: (volume) => <Badge {...volumeState(volume)} /> },
         {
-          title: "Machine",
+          title: "Host",
           cell: ({ host }) => <Name text={host} />,
           note: ({ standby }) => standby?.host && `standby on ${standby.host}: ${standby.state}`,
         },
@@ -128,7 +128,7 @@ export function Volume({ id, mayOperate }: Cluster & { id: string }): JSX.Elemen
                   ["Used by", volume.services.join(", ") || "no service"],
                   ["Sharing", volume.sharing ?? null],
                   ["Slot", volume.slot],
-                  ["Machine", visible(volume.host)],
+                  ["Host", visible(volume.host)],
                   ["Size", volume.sizeBytes === null ? null : sizeText(volume.sizeBytes)],
                   ["Last backup", <BackupState key="state" volume={volume} status={backups.data} />],
                   ["Task", volume.task && `${volume.task.kind}, ${volume.task.phase}`],
@@ -166,7 +166,7 @@ function Standby({ host, state, ageMs, failover, snapshots, lastFailover }: Stan
     <Card title="Standby" actions={<Badge label={state} tone={state === "current" ? "good" : "warn"} />}>
       <Facts
         facts={[
-          ["Machine", visible(host ?? "none")],
+          ["Host", visible(host ?? "none")],
           ["Behind by", ageMs === null ? "unknown" : duration(ageMs)],
           ["Failover", failover],
           ["Snapshots", snapshots.length],
