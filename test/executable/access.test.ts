@@ -98,7 +98,7 @@ const routes = [
     /^\/argosy\/v1\/(rebalance|events|projects\/:name\/drills|machines\/:id\/(replicas|stop-members|drain))$/,
   ],
   ["AOVD", "AOD", "", /^\/argosy\/v1\/services(\/:name(\/(history|explain|scale|restart|rollback|runs))?)?$/],
-  ["", "A", "", /^\/argosy\/v1\/engine\/(services|volumes|backups|reboots)$/],
+  ["", "A", "", /^\/argosy\/v1\/engine\/(services|projects|volumes|backups|reboots)$/],
   ["", "AO", "", /^\/argosy\/v1\/(reboots|reboot-window)$/],
   ["AOV", "AO", "", /^\/argosy\/v1\/volumes(\/:id(\/(move|reset|revert|promote|import|restore))?)?$/],
   [
