@@ -1,4 +1,7 @@
-/** On the leader: removes the projects whose lifetime has ended, and deletes the records that have expired (apps/rollout/controller/core/projects/remains.ts). */
+/**
+ * On the leader: removes the projects whose lifetime has ended, and deletes the records that have expired
+ * (apps/rollout/controller/core/projects/remains.ts).
+ */
 
 import { ServiceError } from "../../../../cluster/records/core/service-error.ts";
 import {

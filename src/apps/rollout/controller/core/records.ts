@@ -74,7 +74,10 @@ export interface Version extends Writer {
   readonly closesPorts?: true;
   /** The version that was deployed when this one was created. Absent in old records. */
   readonly replaces?: number | undefined;
-  /** The targets of the mounts that stand for a VOLUME of the image, and that the file does not have (apps/deploy/services/core/slots/image-volumes.ts). */
+  /**
+   * The targets of the mounts that stand for a VOLUME of the image, and that the file does not have
+   * (apps/deploy/services/core/slots/image-volumes.ts).
+   */
   readonly imageVolumes?: readonly string[] | undefined;
 }
 
