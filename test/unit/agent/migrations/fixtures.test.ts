@@ -58,7 +58,13 @@ test("each format has its migration, and each of those has work in some fixture"
     migrations.map((_, index) => index + 1),
   );
   t.equal(migrations.length, highestFormat);
-  const used = new Set([formats.usageFiles, formats.keptData, formats.checkedReleases, formats.pairs]);
+  const used = new Set([
+    formats.usageFiles,
+    formats.keptData,
+    formats.checkedReleases,
+    formats.pairs,
+    formats.forwardedRequests,
+  ]);
   for (const fixture of clusterFixtures) {
     const store = storeOf(fixture);
     await migrate(store, fixture, (writes) => {
