@@ -1,3 +1,4 @@
+/** The routes that reboot hosts. */
 import { operators } from "../../../../host/routes/core/access.ts";
 import { type RouteGroup, routesWith } from "../../../../host/routes/route.ts";
 import { flag, list, nullable, object, optional, text, time } from "../../../../host/routes/schema/schema.ts";

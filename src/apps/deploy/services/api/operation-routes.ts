@@ -1,3 +1,4 @@
+/** The routes that list, follow and cancel operations of every kind. */
 import { deployers, projectViewers, readsUnits } from "../../../../host/routes/core/access.ts";
 import { type RouteGroup, routesWith } from "../../../../host/routes/route.ts";
 import { pageOf } from "../../../../host/routes/schema/pages.ts";
