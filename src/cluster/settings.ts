@@ -4,7 +4,7 @@ import type { ListenAddress } from "../host/urls.ts";
 import type { NetworkFlags } from "../network/shell/options.ts";
 import type { ServerConfig } from "../store/server/options.ts";
 
-/** Where the key-value store is: in this process, at our servers, or an etcd cluster that somebody else runs. */
+/** Where the key-value store is: in this process, on the cluster's servers, or in an external etcd cluster. */
 export type StoreConfig =
   | { readonly type: "member"; readonly server: ServerConfig }
   | { readonly type: "servers"; readonly endpoints: readonly string[] }

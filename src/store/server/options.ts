@@ -43,7 +43,7 @@ export type AutoCompactionPolicy =
   | { readonly mode: "revision"; readonly keep: number };
 
 export interface MaintenanceConfig {
-  /** Null: the store is compacted only when somebody asks. */
+  /** Null: the store is compacted only on request. */
   readonly autoCompaction: AutoCompactionPolicy | null;
   readonly initialCorruptCheck: boolean;
   /** How often the leader compares the members' data; 0: never. */
