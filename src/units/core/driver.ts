@@ -37,7 +37,8 @@ export interface UnitDriver {
   inventory(): Promise<FoundUnit[]>;
   /**
    * Makes the file known to the service manager, and puts the unit behind the fence or outside. A unit that runs goes on running: the
-   * file counts from its next start, the fence at once; if that is not open, the unit is stopped.
+   * file counts from its next start, the fence at once; if that is not open, the unit is stopped. A unit whose last state was `not-found`
+   * needs another start.
    */
   load(unit: string, text: string, fenced: boolean): Promise<void>;
   /**

@@ -230,6 +230,7 @@ export class Machine {
     if (!held || sameState(held.state, state)) return false;
     held.state = state;
     if (held.busy === null) forgetIfVanished(held);
+    else forgetLaunchIfReloading(held);
     return true;
   }
 
@@ -319,6 +320,7 @@ export class Machine {
     if (next.task === "stop" || (held.launched && next.task === "unload")) this.#noteCompanions(name);
     held.busy = { type: "task", unit: name, given, order, ...next };
     held.fencedMeanwhile = false;
+    forgetLaunchIfReloading(held);
     effects.push(held.busy);
   }
 
@@ -427,6 +429,14 @@ function forgetIfVanished(held: Held): void {
   if (held.state.load !== "not-found") return;
   held.loaded = false;
   held.launched = false;
+}
+
+/**
+ * Loading a unit that the service manager does not know ends its launch (UnitDriver.load), so a start has to follow. A replica can be in
+ * that state after its start, because the start does not wait for the service manager.
+ */
+function forgetLaunchIfReloading(held: Held): void {
+  if (held.busy?.task === "load" && held.state.load === "not-found") held.launched = false;
 }
 
 function fresh(given: Given): Held {

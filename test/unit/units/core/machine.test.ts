@@ -156,6 +156,7 @@ test("a unit that runs goes behind the fence once that is open, and leaves it at
   const launched = (fleet: readonly string[] = []) => b.wants({ name: "a.service", fleet });
   launched();
   b.step({ type: "done", unit: "a.service", task: "load" });
+  b.step({ type: "state", unit: "a.service", state: active });
   b.step({ type: "done", unit: "a.service", task: "start" });
   t.strictSame(launched(["Lost=stop"]), ["report"]);
   t.strictSame(b.step({ type: "confirmed", until: Instant(20_000) }), ["arm 20000"]);
@@ -370,6 +371,34 @@ test("a unit whose file vanished is loaded and started again", async (t) => {
   t.strictSame(b.step({ type: "failed", unit: "a.service", task: "start" }), ["wake 250"]);
   b.at(250);
   t.match(b.step({ type: "wake" }), ["load a.service (desired state is launched)"]);
+});
+
+test("a unit that is loaded again before its first state arrives is started again", async (t) => {
+  const b = bench("run");
+  b.wants({ name: "a.service" });
+  b.step({ type: "done", unit: "a.service", task: "load" });
+  b.step({ type: "done", unit: "a.service", task: "start" });
+  t.match(b.wants({ name: "a.service", fleet: ["Lost=run"] }), [
+    "load a.service ([X-Fleet] section changed)",
+  ]);
+  b.step({ type: "state", unit: "a.service", state: { load: "loaded", active: "inactive", sub: "dead" } });
+  t.match(b.step({ type: "done", unit: "a.service", task: "load" }), [
+    "start a.service (desired state is launched)",
+  ]);
+});
+
+test("so is one that vanishes while it is loaded again", async (t) => {
+  const b = bench("run");
+  b.wants({ name: "a.service" });
+  b.step({ type: "done", unit: "a.service", task: "load" });
+  b.step({ type: "state", unit: "a.service", state: active });
+  b.step({ type: "done", unit: "a.service", task: "start" });
+  b.wants({ name: "a.service", fleet: ["Lost=run"] });
+  b.step({ type: "state", unit: "a.service", state: notFound });
+  b.step({ type: "state", unit: "a.service", state: { load: "loaded", active: "inactive", sub: "dead" } });
+  t.match(b.step({ type: "done", unit: "a.service", task: "load" }), [
+    "start a.service (desired state is launched)",
+  ]);
 });
 
 test("one whose file vanishes at each start is tried again later and later", async (t) => {
