@@ -162,13 +162,13 @@ export const serviceMutants: readonly Mutant[] = [
     file: "src/apps/data/volumes/shell/leader.ts",
     find: "await this.settle(to, volumes);",
     replace:
-      'for (const volume of volumes) for (const machine of [to, volume.machine]) await this.#tidy(machine, (limit) => hosts.delete({ ...volume, machine }, "any", limit));',
+      'for (const volume of volumes) for (const machine of [to, volume.machine]) await this.#tidy(machine, (limit) => this.modules.hosts.delete({ ...volume, machine }, "any", limit));',
   },
   {
     name: "volume-task-never-ends",
     what: "a new leader leaves the replicas of an interrupted task stopped",
     file: "src/apps/data/volumes/shell/maintenance.ts",
-    find: "await leader.failOrphans();",
+    find: "await failAbandoned(leader);",
     replace: "",
   },
   ...failoverMutants,

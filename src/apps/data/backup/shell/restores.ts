@@ -9,8 +9,9 @@ import type { RunningOperation } from "../../../rollout/operations/shell/runner.
 import { isHostPath, isRunning, type Volume, volumeId, waysOut } from "../../../spec/model/volumes.ts";
 import { outcomeLines } from "../../volumes/core/describe.ts";
 import { hasLiveStandby, isLive, writtenWith } from "../../volumes/core/groups.ts";
-import type { TaskRecorder, TaskRequest } from "../../volumes/shell/leader.ts";
+import { recordReplacement } from "../../volumes/shell/replacement.ts";
 import { finishTask } from "../../volumes/shell/task-operation.ts";
+import type { TaskRecorder, TaskRequest } from "../../volumes/shell/tasks.ts";
 import { noPointText } from "../../volumes/standby/core/history.ts";
 import { lostDirectoryLines } from "../core/directories.ts";
 import {
@@ -239,10 +240,10 @@ export class VolumeRestore {
     return this.#startTask(choose, { save });
   }
 
-  #startTask(choose: TaskRequest["choose"], record: TaskRecorder): Promise<unknown> {
+  #startTask(choose: TaskRequest["choose"], recorder: TaskRecorder): Promise<unknown> {
     const leader = this.#leader;
     return this.#writes.run(() =>
-      leader.volumes.replace({ kind: "restore", choose, record }, (task) =>
+      recordReplacement(leader.volumes, { kind: "restore", choose, recorder }, (task) =>
         leader.fill(task, this.#result.backups),
       ),
     );
@@ -253,10 +254,10 @@ export class VolumeRestore {
     const step = this.#stepOf(index);
     const part = step.record.result;
     if (part.problem !== undefined) return;
-    const startAgain = async (record: TaskRecorder): Promise<void> => {
+    const startAgain = async (recorder: TaskRecorder): Promise<void> => {
       await this.#leader.awaitHosts(this.#operation);
       const isFromPool = isOwnSnapshot(this.#result.backups);
-      await this.#startTask(({ cluster }) => ({ ...chooseAgain(part, cluster), isFromPool }), record);
+      await this.#startTask(({ cluster }) => ({ ...chooseAgain(part, cluster), isFromPool }), recorder);
     };
     const problem = await this.#problemOf(finishTask(step, volumes, startAgain));
     if (problem === null)

@@ -17,6 +17,7 @@ import { assertNoTask, type Change } from "../../volumes/core/tasks.ts";
 import { noTask } from "../../volumes/core/views.ts";
 import { fillFromCopies } from "../../volumes/shell/kept-copies.ts";
 import type { RunningTask } from "../../volumes/shell/leader.ts";
+import { recordReplacement } from "../../volumes/shell/replacement.ts";
 import { finishTask } from "../../volumes/shell/task-operation.ts";
 import { backupLimits, backupView } from "../core/operations.ts";
 import { usingText } from "../core/restore.ts";
@@ -163,8 +164,8 @@ export class ServiceRestore {
     await this.#leader.awaitHosts(this.#operation);
     const lines: string[] = [];
     if (this.#result.task || choose().volumes.length > 0) {
-      const task = await finishTask(this.#operation, volumes, (record) =>
-        volumes.replace({ kind: command ? "reset" : "restore", choose, record }, (running) =>
+      const task = await finishTask(this.#operation, volumes, (recorder) =>
+        recordReplacement(volumes, { kind: command ? "reset" : "restore", choose, recorder }, (running) =>
           this.#fill(running),
         ),
       );

@@ -11,7 +11,8 @@ import { directoryOf } from "../core/commands.ts";
 import { assertReachable, findVolume, writersOf } from "../core/groups.ts";
 import { advance, directoryAt } from "../core/tasks.ts";
 import type { Standbys } from "../standby/shell/standbys.ts";
-import type { RunningTask, TaskRequest, VolumeLeader } from "./leader.ts";
+import type { RunningTask, VolumeLeader } from "./leader.ts";
+import { performTask, recordTask, type TaskRequest } from "./tasks.ts";
 
 export interface DownloadRequest {
   readonly copy: number | null;
@@ -83,12 +84,18 @@ export class Archives {
     if (!stop && copy === null && mayBeWritten(volume, leader.cluster.catalog))
       return this.#instantOf(volume);
     if (!stop || copy !== null) return leader.modules.hosts.export(directoryAt(volume, place), leader.signal);
+    return this.#exportStopped(id);
+  }
+
+  /** Its task is no operation, because it cannot outlast the client that reads the archive. */
+  async #exportStopped(id: string): Promise<Readable> {
+    const leader = this.#leader;
     const opened = Promise.withResolvers<Readable>();
     const choose: TaskRequest["choose"] = ({ cluster }) => {
       const current = findVolume(id, cluster.catalog);
       return { volumes: [current], to: current.machine };
     };
-    await leader.start({ kind: "export", choose }, async (task) => {
+    const start = await recordTask(leader, { kind: "export", choose }, async (task) => {
       const held = task.volumes[0]!;
       opened.resolve(
         task.stopReplicas().then(() => leader.modules.hosts.export(directoryAt(held, held), task.signal)),
@@ -98,6 +105,7 @@ export class Archives {
       });
       await leader.step((change) => advance(change, task.volumes, "done"));
     });
+    void unlessAgentError(performTask(leader, start, { signal: leader.signal, show: () => {} }));
     return opened.promise;
   }
 

@@ -20,11 +20,12 @@ import type { RunningOperation } from "../../../rollout/operations/shell/runner.
 import { isRunning, volumeId } from "../../../spec/model/volumes.ts";
 import { outcomeLines } from "../core/describe.ts";
 import { type DrainRequest, type DrainResult, noTask, type TaskStart } from "../core/views.ts";
-import type { TaskRecorder, VolumeLeader } from "./leader.ts";
+import type { VolumeLeader } from "./leader.ts";
 import { finishTask } from "./task-operation.ts";
+import type { TaskRecorder } from "./tasks.ts";
 
 export type Drain = RunningOperation<DrainRequest, DrainResult>;
-type Move = (id: string, record: TaskRecorder) => Promise<TaskStart>;
+type Move = (id: string, recorder: TaskRecorder) => Promise<TaskStart>;
 
 /** A drain fails if the same thing is in its way for this long, unless data is being copied. The host stays drained. */
 const stuckMs = 15 * 60_000;

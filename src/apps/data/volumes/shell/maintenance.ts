@@ -7,6 +7,7 @@ import { followsRecords } from "../../../rollout/controller/core/slots/placement
 import { isLive } from "../core/groups.ts";
 import { type FoundDirectory, recordSurvey } from "../core/survey.ts";
 import type { VolumeLeader } from "./leader.ts";
+import { failAbandoned } from "./tasks.ts";
 
 const checkMs = 5000;
 /** A deploy does not wait longer for a host. */
@@ -19,7 +20,7 @@ export function maintain(leader: VolumeLeader): void {
   const due = new Map<string, number>();
   let isSurveying = false;
   const step = async (): Promise<number> => {
-    await leader.failOrphans();
+    await failAbandoned(leader);
     const { cluster } = leader;
     for (const machine of due.keys())
       if (leader.untidy.has(machine) || !isLive(machine, cluster)) due.delete(machine);

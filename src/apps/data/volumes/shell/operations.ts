@@ -33,16 +33,12 @@ import { Standbys } from "../standby/shell/standbys.ts";
 import { Archives } from "./archives.ts";
 import { beginDrain, type Drain, drain } from "./drain.ts";
 import { fillFromCopies } from "./kept-copies.ts";
-import {
-  type RunningTask,
-  type TaskRecorder,
-  type TaskRequest,
-  VolumeLeader,
-  type VolumeModules,
-} from "./leader.ts";
+import { type RunningTask, VolumeLeader, type VolumeModules } from "./leader.ts";
 import { findVolumes, maintain, survey } from "./maintenance.ts";
+import { recordReplacement } from "./replacement.ts";
 import { restorePointsOf } from "./restore-points.ts";
 import { finishTask } from "./task-operation.ts";
+import { recordTask, type TaskRecorder, type TaskRequest } from "./tasks.ts";
 
 const measureMs = 5000;
 /** Live passes end when one sends less than this, or no less than the one before. */
@@ -64,16 +60,16 @@ export class VolumeOperations {
 
   constructor(leader: VolumeLeader) {
     this.leader = leader;
-    this.standbys = new Standbys(leader, (choose, record) =>
-      leader.replace({ kind: "move", choose, record }, (task) => this.#copy(task)),
+    this.standbys = new Standbys(leader, (choose, recorder) =>
+      recordReplacement(leader, { kind: "move", choose, recorder }, (task) => this.#copy(task)),
     );
     this.archives = new Archives(leader, this.standbys);
     const { operations } = leader.controller;
     for (const kind of ["move", "reset", "revert", "import", "promote", "remove-volume"] as const)
       operations.handle<Command, TaskProgress>(kind, (operation) => this.#finish(operation));
     operations.handle("drain", (operation: Drain) =>
-      drain(operation, leader, (id, record) =>
-        this.#start(id, { kind: "move", force: operation.record.request.force }, record),
+      drain(operation, leader, (id, recorder) =>
+        this.#start(id, { kind: "move", force: operation.record.request.force }, recorder),
       ),
     );
   }
@@ -82,8 +78,8 @@ export class VolumeOperations {
   readonly removeFor = async (operation: RunningOperation, id: string, forget: boolean): Promise<void> => {
     const step = operation as RunningOperation<unknown, TaskProgress>;
     if (step.record.result.task?.volumes[0] !== id) await step.update(noTask);
-    await finishTask(step, this.leader, (record) =>
-      this.#remove(id, { confirm: id, copy: null, forget }, record),
+    await finishTask(step, this.leader, (recorder) =>
+      this.#remove(id, { confirm: id, copy: null, forget }, recorder),
     );
   };
 
@@ -179,46 +175,54 @@ export class VolumeOperations {
 
   async #finish(operation: RunningOperation<Command, TaskProgress>): Promise<void> {
     const { request, subject, result } = operation.record;
-    await finishTask(operation, this.leader, (record) => {
+    await finishTask(operation, this.leader, (recorder) => {
       // Only the client has the archive.
       if (request.kind === "import") throw conflict(interruption.problem);
       // The client has been told the host.
       const again =
         request.kind === "remove-volume" ? request : { ...request, to: request.to ?? result.task!.host };
-      return this.#start(subject, again, record);
+      return this.#start(subject, again, recorder);
     });
   }
 
-  #start(id: string, command: Command, record: TaskRecorder): Promise<TaskStart> {
-    if (command.kind === "remove-volume") return this.#remove(id, command, record);
-    if (command.kind === "revert") return this.#revert(id, command.copy, command, record);
+  #start(id: string, command: Command, recorder: TaskRecorder): Promise<TaskStart> {
+    if (command.kind === "remove-volume") return this.#remove(id, command, recorder);
+    if (command.kind === "revert") return this.#revert(id, command.copy, command, recorder);
     if (command.kind === "promote")
-      return this.standbys.of(findVolume(id, this.leader.cluster.catalog)).handover.promote(command, record);
+      return this.standbys
+        .of(findVolume(id, this.leader.cluster.catalog))
+        .handover.promote(command, recorder);
     const { kind, to, dryRun } = command;
     const choose: Choose = (change) => {
       if (kind === "move") return chooseMove(id, command, change);
       return kind === "reset" ? chooseReset(id, to, change) : chooseImport(id, to, change);
     };
-    return this.leader.replace({ kind, dryRun, choose, record }, async (task) => {
+    return recordReplacement(this.leader, { kind, dryRun, choose, recorder }, async (task) => {
       if (kind === "move") return this.#copy(task);
       return kind === "reset" ? [] : this.archives.receive(task);
     });
   }
 
-  #revert(id: string, copyId: number, { to, dryRun }: MoveRequest, record: TaskRecorder): Promise<TaskStart> {
+  #revert(
+    id: string,
+    copyId: number,
+    { to, dryRun }: MoveRequest,
+    recorder: TaskRecorder,
+  ): Promise<TaskStart> {
     const { leader } = this;
     let chosen: ReturnType<typeof chooseRevert>;
     const choose: Choose = (change) => (chosen = chooseRevert(id, copyId, to, change));
-    return leader.replace({ kind: "restore", dryRun, choose, record }, (task) =>
+    return recordReplacement(leader, { kind: "restore", dryRun, choose, recorder }, (task) =>
       fillFromCopies(leader, task, (volume) => copyLike(chosen.copy, volume)),
     );
   }
 
-  #remove(id: string, request: RemoveRequest, record: TaskRecorder): Promise<TaskStart> {
+  #remove(id: string, request: RemoveRequest, recorder: TaskRecorder): Promise<TaskStart> {
     const { leader } = this;
     const choose: Choose = (change) => chooseRemove(id, request, change);
-    return leader.start(
-      { kind: "remove", dryRun: request.confirm === null, choose, record },
+    return recordTask(
+      leader,
+      { kind: "remove", dryRun: request.confirm === null, choose, recorder },
       async (task) => {
         const volume = task.volumes[0]!;
         // The service may have been removed a moment ago, or be scaled up now.
@@ -273,8 +277,9 @@ export class VolumeOperations {
 
   #view(volume: Volume): VolumeView {
     const standby = this.standbys.viewOf(volume);
+    const bytes = this.leader.findTask(volumeId(volume), volume.task?.id)?.bytes ?? null;
     return {
-      ...viewOf(volume, this.leader.bytesOf(volume), this.leader.cluster),
+      ...viewOf(volume, bytes, this.leader.cluster),
       ...(standby && { standby }),
     };
   }

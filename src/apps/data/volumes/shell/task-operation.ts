@@ -4,22 +4,23 @@ import { conflict, ServiceError } from "../../../../cluster/records/core/service
 import type { RunningOperation } from "../../../rollout/operations/shell/runner.ts";
 import { isRunning, type Task, volumeId } from "../../../spec/model/volumes.ts";
 import { isLive } from "../core/groups.ts";
-import { interruption, mustStayStopped } from "../core/tasks.ts";
-import { phaseText, type TaskProgress, type TaskStart } from "../core/views.ts";
-import type { TaskRecorder, VolumeLeader } from "./leader.ts";
+import { interruption } from "../core/tasks.ts";
+import type { TaskProgress, TaskStart } from "../core/views.ts";
+import type { VolumeLeader } from "./leader.ts";
+import { abandonTask, performTask, type TaskRecorder } from "./tasks.ts";
 
 /** Each attempt may stop the replica. */
 const attemptsMax = 3;
 const restartMsMax = 60_000;
 
 /**
- * Resolves when the task in the operation's result is done. Without one, and for each further attempt, it calls `start`, which must pass
- * `record` to the leader. Save `noTask` before the operation's next task. Rejects with ServiceError if the task fails.
+ * Performs the task in the operation's result. Without one, and for each further attempt, it first calls `record`, which must record a task
+ * with this recorder. Save `noTask` before the operation's next task. Rejects with ServiceError if the task fails.
  */
 export async function finishTask(
   operation: RunningOperation<unknown, TaskProgress>,
   leader: VolumeLeader,
-  start: (record: TaskRecorder) => Promise<unknown>,
+  record: (recorder: TaskRecorder) => Promise<unknown>,
 ): Promise<TaskStart> {
   const save: TaskRecorder["save"] = ({ write }, task) => {
     operation.signal.throwIfAborted();
@@ -28,19 +29,20 @@ export async function finishTask(
       attempts.length > 0 ? [`${task.volumes.join(", ")}: the leader changed; starting again`] : [];
     operation.save(write, { task, attempts: [...attempts, task.task!] }, ...lines);
   };
-  if (!operation.record.result.task) await start({ save });
+  if (!operation.record.result.task) await record({ save });
   for (;;) {
     const { task, attempts } = operation.record.result;
-    const { problem, isInterrupted } = await operation.untilDone(() => followTask(task!, operation, leader));
+    if (await performTask(leader, task!, operation)) return task!;
+    const { problem, isInterrupted } = recordedOutcome(task!, operation, leader);
     if (problem === null) return task!;
     try {
       operation.signal.throwIfAborted();
       if (!isInterrupted || attempts.length >= attemptsMax) throw conflict(problem);
       await awaitSource(task!, operation, leader);
-      await start({ save, replaces: task });
+      await record({ save, replaces: task });
     } catch (error) {
       // After a failure of the store or a change of leader, the procedure runs again.
-      if (error instanceof ServiceError && !leader.signal.aborted) await leader.abandon(task!);
+      if (error instanceof ServiceError && !leader.signal.aborted) await abandonTask(leader, task!);
       throw error;
     }
   }
@@ -61,12 +63,12 @@ async function awaitSource(
   );
 }
 
-/** Passes the task's progress to the operation, and a cancellation to the task. Null while it runs. */
-function followTask(
-  { task: id, volumes, host }: TaskStart,
-  { signal, show, record }: RunningOperation<unknown, TaskProgress>,
+/** What the records say about a task that is not being performed. One that still holds its volumes was interrupted. */
+function recordedOutcome(
+  { task: id, volumes }: TaskStart,
+  { record }: RunningOperation<unknown, TaskProgress>,
   leader: VolumeLeader,
-): Pick<Task, "problem" | "isInterrupted"> | null {
+): Pick<Task, "problem" | "isInterrupted"> {
   const volume = leader.cluster.catalog.allVolumes().find((each) => volumeId(each) === volumes[0]);
   if (!volume) {
     const isRemoval = record.kind === "remove" || record.kind === "remove-volume";
@@ -78,11 +80,5 @@ function followTask(
     return {
       problem: `another task has started, so the result is unknown; see agent volume status ${volumes[0]}`,
     };
-  if (!isRunning(task)) return task;
-  if (leader.isOrphan(volume) && mustStayStopped(volume)) return interruption;
-  // Half a deletion is of no use.
-  if (signal.aborted && (task.kind !== "remove" || task.phase === "stopping"))
-    leader.abort(volume, "it was cancelled; the data is as it was");
-  show(`${volumes.join(", ")}: ${phaseText({ ...task, host })}`, leader.bytesOf(volume));
-  return null;
+  return isRunning(task) ? interruption : task;
 }

@@ -1,4 +1,5 @@
 /** Records operations, and runs their procedures while this agent leads. The rules are in DESIGN.md. */
+import { type Backoff, backoffMs } from "../../../../base/backoff.ts";
 import { AgentError, messageOf } from "../../../../base/errors.ts";
 import type { Clock, Logger } from "../../../../base/ports.ts";
 import { sleep } from "../../../../base/sleep.ts";
@@ -52,12 +53,25 @@ export interface RunningOperation<Request = unknown, Result = unknown> {
   untilDone<Value>(check: Check<Value>): Promise<Value>;
 }
 
-type Procedure = (operation: RunningOperation) => Promise<void>;
+/** For an operation that the leader begins by itself: a failure does not end it, and the procedure runs again after a pause. */
+export interface RetryRule {
+  readonly pauses: Backoff;
+  /** `blocked`: other work has to end first. `obsolete`: the operation is cancelled. */
+  need(operation: Operation): "due" | "blocked" | "obsolete";
+}
+
+interface Handler {
+  readonly procedure: (operation: RunningOperation) => Promise<void>;
+  readonly retry: RetryRule | undefined;
+}
+
 type Progress = Pick<OperationSummary, "step" | "bytes">;
 
 interface Run {
   readonly abort: AbortController;
   progress?: Progress;
+  /** Of the last attempt, under a RetryRule. */
+  problem?: string;
 }
 
 const retryMs = 1000;
@@ -65,7 +79,7 @@ const retryMs = 1000;
 export class OperationRunner {
   readonly changes: Changes;
   readonly #modules: RunnerModules;
-  readonly #procedures = new Map<OperationKind, Procedure>();
+  readonly #handlers = new Map<OperationKind, Handler>();
   readonly #records = new Map<number, Operation>();
   /** The unfinished ones. Every standby looks for its own several times a second. */
   #active: readonly Operation[] = [];
@@ -93,8 +107,9 @@ export class OperationRunner {
   handle<Request, Result>(
     kind: OperationKind,
     procedure: (operation: RunningOperation<Request, Result>) => Promise<void>,
+    retry?: RetryRule,
   ): void {
-    this.#procedures.set(kind, procedure as Procedure);
+    this.#handlers.set(kind, { procedure: procedure as Handler["procedure"], retry });
     this.#reconcile();
   }
 
@@ -137,6 +152,11 @@ export class OperationRunner {
 
   progressOf(operation: Operation): Progress {
     return (isActive(operation) && this.#runs.get(operation.id)?.progress) || { step: null, bytes: null };
+  }
+
+  /** Why the last attempt of an operation with a RetryRule has failed. */
+  lastProblemOf(operation: Operation): string | null {
+    return this.#runs.get(operation.id)?.problem ?? null;
   }
 
   /** Returns the ID. The procedure starts once `write` has taken effect. */
@@ -189,7 +209,7 @@ export class OperationRunner {
     if (!this.#isStarted || this.#modules.signal.aborted) return;
     for (const operation of this.#records.values()) {
       const { id, kind } = operation;
-      if (!isActive(operation) || !this.#procedures.has(kind) || this.#runs.has(id)) continue;
+      if (!isActive(operation) || !this.#handlers.has(kind) || this.#runs.has(id)) continue;
       const run: Run = { abort: new AbortController() };
       this.#runs.set(id, run);
       // Not while the registry's listeners are still being called.
@@ -208,7 +228,7 @@ export class OperationRunner {
     let outcome: { error: unknown } | null = stale && !isRollout ? { error: conflict(stale) } : null;
     while (!signal.aborted && isActive(this.find(id) ?? { state: "cancelled" })) {
       try {
-        outcome ??= await this.#attempt(this.#handleOf(operation, run, stale));
+        outcome ??= await this.#attempt(this.#handleOf(operation, run, stale), run);
         if (!signal.aborted) await this.#finish(id, outcome.error, run);
         return;
       } catch (error) {
@@ -221,9 +241,9 @@ export class OperationRunner {
   }
 
   /** `error` is null after a success. Rejects if the store has failed, which says nothing about the operation. */
-  async #attempt(operation: RunningOperation): Promise<{ error: unknown }> {
+  async #attempt(operation: RunningOperation, run: Run): Promise<{ error: unknown }> {
     try {
-      await this.#procedures.get(operation.record.kind)!(operation);
+      await this.#perform(operation, run);
       return { error: null };
     } catch (error) {
       if (isStoreFailure(error)) throw error;
@@ -234,6 +254,30 @@ export class OperationRunner {
           "operation failed unexpectedly",
         );
       return { error };
+    }
+  }
+
+  /** Runs the procedure once, or as often as its RetryRule says. */
+  async #perform(operation: RunningOperation, run: Run): Promise<void> {
+    const { clock, change } = this.#modules;
+    const { procedure, retry } = this.#handlers.get(operation.record.kind)!;
+    if (!retry) return procedure(operation);
+    for (let count = 1; ; count++) {
+      try {
+        return await procedure(operation);
+      } catch (error) {
+        if (!(error instanceof ServiceError) || operation.signal.aborted) throw error;
+        run.problem = error.message;
+        operation.show(error.message);
+      }
+      const retryAt = clock.now() + backoffMs(retry.pauses, count);
+      const need = await operation.until(() => {
+        const present = retry.need(operation.record);
+        const waits = present === "blocked" || (present === "due" && clock.now() < retryAt);
+        return !waits && present;
+      });
+      if (need === "obsolete")
+        return change((write) => this.end(write, operation.record, "cancelled", "it is no longer needed"));
     }
   }
 

@@ -2,6 +2,8 @@
 import { Readable } from "node:stream";
 import { test } from "tap";
 import { planRestore } from "../../../../../src/apps/data/backup/core/restore.ts";
+import { recordReplacement } from "../../../../../src/apps/data/volumes/shell/replacement.ts";
+import { performTask } from "../../../../../src/apps/data/volumes/shell/tasks.ts";
 import { servicesWorld, spec } from "../../../../support/services-world.ts";
 
 const offer = { features: ["overlay", "systemd", "volumes"] };
@@ -688,10 +690,11 @@ test("a replica with a host path is restored on another host, and waits for that
   await t.rejects(world.volume("reset", "db:/srv/conf", {}), /must stay with db\/data/);
   const backups = [{ volume: "db/data", time: 1000, kind: "files", snapshot: "0123abcd" }];
   const choose = ({ cluster }) => planRestore("db/data", { to: "h2" }, backups, cluster);
-  void world.volumes().leader.replace({ kind: "restore", choose }, async (task) => {
+  const { leader } = world.volumes();
+  void recordReplacement(leader, { kind: "restore", choose }, async (task) => {
     await world.volumeHosts.import(task.staged(task.volumes[0]), Readable.from(["restored"]));
     return [task.volumes[0]];
-  });
+  }).then((start) => performTask(leader, start, { signal: leader.signal, show: () => {} }));
   await world.pass();
   t.match((await world.status("db")).replicas, [{ host: "h2", problem: /missing.*db:\/srv\/conf/ }]);
   await world.volume("reset", "db:/srv/conf", {});

@@ -1,10 +1,9 @@
-/** Runs the changes of core/plan.ts as operations. Each repeats its task for as long as the change stays due. */
-import { backoffMs } from "../../../../../base/backoff.ts";
 import { conflict, ServiceError } from "../../../../../cluster/records/core/service-error.ts";
 import { projectKinds } from "../../../../deploy/services/core/project-operations.ts";
 import { assertNoImageDataOn } from "../../../../deploy/services/core/slots/image-data-refusals.ts";
 import { isDrainedHost } from "../../../../rollout/controller/core/members/member-stops.ts";
-import type { RunningOperation } from "../../../../rollout/operations/shell/runner.ts";
+import type { Operation } from "../../../../rollout/operations/core/records.ts";
+import type { RetryRule, RunningOperation } from "../../../../rollout/operations/shell/runner.ts";
 import { isRunning, type KeptCopy } from "../../../../spec/model/volumes.ts";
 import { copyLike } from "../../core/commands.ts";
 import { groupOf, isLive, targetFor, usersOfAll } from "../../core/groups.ts";
@@ -12,18 +11,20 @@ import { advance } from "../../core/tasks.ts";
 import { noTask, type TaskProgress } from "../../core/views.ts";
 import { volumeDrains } from "../../shell/drain.ts";
 import { fillFromCopies } from "../../shell/kept-copies.ts";
-import type { TaskRecorder, TaskRequest, VolumeLeader } from "../../shell/leader.ts";
+import type { VolumeLeader } from "../../shell/leader.ts";
+import { recordReplacement } from "../../shell/replacement.ts";
 import { finishTask } from "../../shell/task-operation.ts";
+import { recordTask, type TaskRecorder, type TaskRequest } from "../../shell/tasks.ts";
 import { type Change, poolMove, urgentStep } from "../core/plan.ts";
 import { pooledVolumes } from "../core/project.ts";
 import type { Handover } from "./handover.ts";
 import type { Rounds } from "./rounds.ts";
 
 /** Starts the task that moves volumes. */
-export type Move = (choose: TaskRequest["choose"], record: TaskRecorder) => Promise<unknown>;
+export type Move = (choose: TaskRequest["choose"], recorder: TaskRecorder) => Promise<unknown>;
 export type ChangeOperation = RunningOperation<null, TaskProgress>;
 
-const retryMs = {
+export const changePauses = {
   failover: { first: 1000, max: 5000 },
   handover: { first: 1000, max: 60_000 },
   return: { first: 5000, max: 600_000 },
@@ -31,7 +32,7 @@ const retryMs = {
   "pool-move": { first: 5000, max: 600_000 },
 } as const;
 
-export const changeKinds = Object.keys(retryMs) as Change["type"][];
+export const changeKinds = Object.keys(changePauses) as Change["type"][];
 
 interface Modules {
   readonly leader: VolumeLeader;
@@ -41,8 +42,6 @@ interface Modules {
 }
 
 export class Changes {
-  /** Why the last attempt of the running operation has failed. */
-  failure: { readonly type: Change["type"]; readonly problem: string } | null = null;
   readonly #project: string;
   readonly #modules: Modules;
 
@@ -51,57 +50,51 @@ export class Changes {
     this.#modules = modules;
   }
 
+  /** Why the last attempt of the running operation has failed, if it is of one of these kinds. */
+  problemOf(...kinds: readonly Change["type"][]): string | null {
+    const running = this.#running(kinds);
+    return running ? this.#modules.leader.controller.operations.lastProblemOf(running) : null;
+  }
+
   /** Records an operation for the change that is due, unless one is running. */
   async begin(): Promise<void> {
     const { leader } = this.#modules;
-    const { operations } = leader.controller;
     const project = this.#project;
-    const next = (): Change | null =>
-      operations.active(...changeKinds).some((each) => each.project === project) ? null : this.#due();
+    const next = (): Change | null => (this.#running(changeKinds) ? null : this.#due());
     if (!next()) return;
     await leader.step(({ write }) => {
       const kind = next()?.type;
-      if (kind) operations.begin(write, { kind, subject: project, project, request: null, result: noTask });
+      if (!kind) return;
+      leader.controller.operations.begin(write, {
+        kind,
+        subject: project,
+        project,
+        request: null,
+        result: noTask,
+      });
     });
   }
 
-  async run(operation: ChangeOperation): Promise<void> {
-    const { leader } = this.#modules;
-    const type = operation.record.kind as Change["type"];
-    const isBusy = (): boolean =>
-      leader.cluster.catalog.volumesIn(this.#project).some(({ task }) => isRunning(task));
+  /** One attempt. After a failure, it clears its task from the operation, so that the next one records a new task. */
+  async perform(type: Change["type"], operation: ChangeOperation): Promise<void> {
     try {
-      for (let count = 1; ; count++) {
-        const problem = await this.#attempt(type, operation);
-        if (problem === null) return;
-        this.failure = { type, problem };
-        operation.show(problem);
-        if (operation.record.result.task) await operation.update(noTask, problem);
-        const retryAt = leader.cluster.now + backoffMs(retryMs[type], count);
-        await operation.until(
-          () => !isBusy() && (leader.cluster.now >= retryAt || this.#due()?.type !== type),
-        );
-        if (this.#due()?.type === type) continue;
-        const { operations } = leader.controller;
-        return await leader.step(({ write }) =>
-          operations.end(write, operation.record, "cancelled", "it is no longer needed"),
-        );
-      }
-    } finally {
-      this.failure = null;
+      await finishTask(operation, this.#modules.leader, (recorder) => this.#start(type, recorder));
+    } catch (error) {
+      const isRetried = error instanceof ServiceError && !operation.signal.aborted;
+      if (isRetried && operation.record.result.task) await operation.update(noTask, error.message);
+      throw error;
     }
   }
 
-  /** Returns the problem. */
-  async #attempt(type: Change["type"], operation: ChangeOperation): Promise<string | null> {
-    const { leader } = this.#modules;
-    try {
-      await finishTask(operation, leader, (record) => this.#start(type, record));
-      return null;
-    } catch (error) {
-      if (!(error instanceof ServiceError) || operation.signal.aborted) throw error;
-      return error.message;
-    }
+  need(type: Change["type"]): ReturnType<RetryRule["need"]> {
+    const volumes = this.#modules.leader.cluster.catalog.volumesIn(this.#project);
+    if (volumes.some(({ task }) => isRunning(task))) return "blocked";
+    return this.#due()?.type === type ? "due" : "obsolete";
+  }
+
+  #running(kinds: readonly Change["type"][]): Operation | undefined {
+    const { operations } = this.#modules.leader.controller;
+    return operations.active(...kinds).find(({ project }) => project === this.#project);
   }
 
   #due(): Change | null {
@@ -125,7 +118,7 @@ export class Changes {
     return isChanging ? null : poolMove(this.#project, cluster);
   }
 
-  #start(type: Change["type"], record: TaskRecorder): Promise<unknown> {
+  #start(type: Change["type"], recorder: TaskRecorder): Promise<unknown> {
     const { leader, rounds, handover, move } = this.#modules;
     const due = (): Change => {
       const change = this.#due();
@@ -134,12 +127,12 @@ export class Changes {
     };
     const pooled = () => pooledVolumes(this.#project, leader.cluster.catalog);
     const first = due();
-    if (first.type === "failover") return handover.failOver(record);
+    if (first.type === "failover") return handover.failOver(recorder);
     if (first.type === "return" && first.mayRevert)
-      return this.#revert(first.copy, () => due() && { volumes: pooled(), to: first.copy.machine }, record);
+      return this.#revert(first.copy, () => due() && { volumes: pooled(), to: first.copy.machine }, recorder);
     if (first.type === "remount") {
       const choose = () => due() && { volumes: pooled(), to: rounds.record.primary };
-      return leader.start({ kind: "remount", choose, record }, async (task) => {
+      return recordTask(leader, { kind: "remount", choose, recorder }, async (task) => {
         await task.stopReplicas();
         await leader.preparePool(this.#project, task.volumes[0]!.machine, task.signal);
         await rounds.inspect(task.volumes[0]!.machine, task.signal);
@@ -159,13 +152,13 @@ export class Changes {
         volumes,
         to: change.type === "return" ? change.copy.machine : targetFor(volumes, undefined, cluster),
       };
-    }, record);
+    }, recorder);
   }
 
   /** No service has been healthy since the failover, so the old host has the newer data. */
-  #revert(copy: KeptCopy, choose: TaskRequest["choose"], record: TaskRecorder): Promise<unknown> {
+  #revert(copy: KeptCopy, choose: TaskRequest["choose"], recorder: TaskRecorder): Promise<unknown> {
     const { leader, rounds } = this.#modules;
-    return leader.replace({ kind: "restore", choose, record }, async (task) => {
+    return recordReplacement(leader, { kind: "restore", choose, recorder }, async (task) => {
       const filled = await fillFromCopies(leader, task, (volume) => copyLike(copy, volume));
       await task.stopReplicas();
       if (rounds.record.failover?.started !== "none") throw conflict("a service has started meanwhile");

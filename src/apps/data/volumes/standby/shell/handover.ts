@@ -18,7 +18,8 @@ import {
 import { assertReachable, isLive, machineNamed, usersOfAll } from "../../core/groups.ts";
 import { type Change, commit, idsOf } from "../../core/tasks.ts";
 import type { TaskStart } from "../../core/views.ts";
-import type { RunningTask, TaskRecorder, VolumeLeader } from "../../shell/leader.ts";
+import type { RunningTask, VolumeLeader } from "../../shell/leader.ts";
+import { recordTask, type TaskRecorder } from "../../shell/tasks.ts";
 import { revoke } from "../core/pairing.ts";
 import { copyObstacle, failoverObstacle, isSound, urgentStep } from "../core/plan.ts";
 import { newestOf, outdatedIn, type PoolReport, promotionWarnings, revertedBy } from "../core/pool.ts";
@@ -103,7 +104,7 @@ export class Handover {
   }
 
   /** Takes the newest copy that a live host has, whatever its age. */
-  async promote(request: PromoteRequest, record: TaskRecorder): Promise<TaskStart> {
+  async promote(request: PromoteRequest, recorder: TaskRecorder): Promise<TaskStart> {
     const leader = this.#leader;
     await leader.controller.assertNoLateHost();
     const { cluster } = leader;
@@ -153,7 +154,7 @@ export class Handover {
         : [`make sure that ${host} is off: a host that is only cut off may keep its replicas running`]),
     ];
     const mayLose = request.force || !isSound(primary, this.#project, cluster);
-    const start = await this.#start(to, choose, request, record);
+    const start = await this.#start(to, choose, request, recorder);
     return mayLose ? { ...start, warnings: [...warnings, ...(start.warnings ?? [])] } : start;
   }
 
@@ -161,7 +162,7 @@ export class Handover {
     to: string,
     volumesOf: (change: Change) => Volume[],
     { dryRun, force }: PromoteRequest,
-    record: TaskRecorder,
+    recorder: TaskRecorder,
   ): Promise<TaskStart> {
     const choose = (change: Change): { volumes: Volume[]; to: string } => {
       const volumes = volumesOf(change);
@@ -174,7 +175,7 @@ export class Handover {
         change.write.edit(edit);
       return { volumes, to };
     };
-    return this.#leader.start({ kind: "failover", dryRun, choose, record }, (task) =>
+    return recordTask(this.#leader, { kind: "failover", dryRun, choose, recorder }, (task) =>
       this.#run(task, force === true),
     );
   }
@@ -182,7 +183,7 @@ export class Handover {
   async #run(task: RunningTask, force: boolean): Promise<void> {
     const leader = this.#leader;
     const { volumes, signal } = task;
-    const [from, to] = [volumes[0]!.machine, volumes[0]!.task!.to];
+    const { to } = volumes[0]!.task!;
     await task.stopReplicas();
     const last = await this.#lastRound(task, force);
     const report = await this.#rounds.inspect(to, signal);
@@ -219,7 +220,7 @@ export class Handover {
       records.putStandby(this.#project, { ...records.standby(this.#project)!, failover });
       write.event(volumes[0]!.owner, `${idsOf(volumes)}: ${lossText(failover)}`, "failover");
     });
-    for (const machine of [to, from]) await leader.settle(machine, volumes);
+    void leader.settleAfterCommit(to, volumes);
   }
 
   /** Null if the primary cannot send its last writes. A sound one has to, unless the user says otherwise. */

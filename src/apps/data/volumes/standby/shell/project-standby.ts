@@ -18,7 +18,6 @@ import { isRunning, type StandbyRecord, volumeId } from "../../../../spec/model/
 import { directoryAt, idsOf } from "../../core/tasks.ts";
 import type { VolumeLeader } from "../../shell/leader.ts";
 import {
-  type Change,
   candidatesFor,
   failoverNow,
   isGatedNow,
@@ -26,6 +25,7 @@ import {
   type RoutineStep,
   routineSteps,
   standbyTimings,
+  type UrgentStep,
   urgentStep,
 } from "../core/plan.ts";
 import { isLowOnSpace } from "../core/pool.ts";
@@ -148,19 +148,19 @@ export class ProjectStandby {
     await this.changes.begin();
     const step = urgentStep(this.#project, cluster);
     const isBusy = pooledVolumes(this.#project, cluster.catalog).some(({ task }) => isRunning(task));
-    const waitsFor =
-      step?.type === "wait" ? step.problem : step?.type === "failover" ? this.#failureOf("failover") : null;
-    if (!isBusy || this.#record?.state !== "waiting") await this.#recordHealth(waitsFor);
+    if (!isBusy || this.#record?.state !== "waiting") await this.#recordHealth(this.#waitReason(step));
     return this.#untilTick(watchMs);
+  }
+
+  /** Why a project that has lost its primary does not fail over. */
+  #waitReason(step: UrgentStep | null): string | null {
+    if (step?.type === "wait") return step.problem;
+    return step?.type === "failover" ? this.changes.problemOf("failover") : null;
   }
 
   /** The loops of all projects run at the same instants, because waking the process costs more than a step that finds no work. */
   #untilTick(periodMs: number): number {
     return periodMs - (this.#leader.modules.clock.now() % periodMs);
-  }
-
-  #failureOf(type: Change["type"]): string | null {
-    return this.changes.failure?.type === type ? this.changes.failure.problem : null;
   }
 
   get #admissionKey(): string {
@@ -219,7 +219,7 @@ export class ProjectStandby {
       .volumesIn(this.#project)
       .filter((each) => !each.subvolume && belongsInPool(each, catalog));
     if (outside.length > 0) {
-      const failure = this.#failureOf("pool-move");
+      const failure = this.changes.problemOf("pool-move");
       return {
         state: "copying",
         problem: failure && `cannot move ${idsOf(outside)} into the pool: ${failure}`,

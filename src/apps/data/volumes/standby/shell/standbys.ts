@@ -23,7 +23,7 @@ import { fillBySnapshot } from "../../shell/kept-copies.ts";
 import type { RunningTask, VolumeLeader } from "../../shell/leader.ts";
 import { chooseSnapshot, noPointText, noSnapshotError, snapshotsOfVolume } from "../core/history.ts";
 import { newestOf, outdatedIn } from "../core/pool.ts";
-import { type ChangeOperation, changeKinds, type Move } from "./changes.ts";
+import { type ChangeOperation, type Changes, changeKinds, changePauses, type Move } from "./changes.ts";
 import { assertHostsSuffice, problemOf } from "./hosts.ts";
 import { ProjectStandby } from "./project-standby.ts";
 
@@ -47,9 +47,12 @@ export class Standbys {
     };
     follow(leader.cluster.catalog.registry.records.keys());
     leader.controller.onRecords(follow);
+    const changesOf = (project: string): Changes | undefined => this.#projects.get(project)?.changes;
     for (const kind of changeKinds)
-      leader.controller.operations.handle(kind, async (operation: ChangeOperation) =>
-        this.#projects.get(operation.record.subject)?.changes.run(operation),
+      leader.controller.operations.handle(
+        kind,
+        async (operation: ChangeOperation) => changesOf(operation.record.subject)?.perform(kind, operation),
+        { pauses: changePauses[kind], need: ({ subject }) => changesOf(subject)?.need(kind) ?? "obsolete" },
       );
   }
 
@@ -152,7 +155,8 @@ export class Standbys {
         write.add([put(registryKeys.metadata(first.machine, drainingKey), "true")]),
       );
     return (
-      this.of(first).changes.failure?.problem ?? `${projectOf(first.owner)} is still moving to its standby`
+      this.of(first).changes.problemOf(...changeKinds) ??
+      `${projectOf(first.owner)} is still moving to its standby`
     );
   }
 
