@@ -14,6 +14,7 @@ import type { AppsContext } from "../../replicas/runtime/open.ts";
 import type { Secrets } from "../../replicas/secrets/shell/store.ts";
 import { Catalog } from "../../rollout/controller/core/catalog.ts";
 import { NotWrittenError } from "../../rollout/controller/shell/controller.ts";
+import { backupKinds } from "../../rollout/operations/core/records.ts";
 import type { OpenVolumes } from "../volumes/open.ts";
 import { backupCommands } from "./api/commands.ts";
 import { backupHostRoutes } from "./api/host-routes.ts";
@@ -65,7 +66,7 @@ export async function openBackups(context: Context): Promise<void> {
     name: "backups",
     confine: (backups: BackupOperations, grant) => backups.within(grant),
     isNeededFor: isSetUp,
-    operationKinds: ["backup", "restore"],
+    operationKinds: backupKinds,
     async open(controller) {
       const { BackupOperations } = await import("./shell/operations.ts");
       // Opening cleans the run directory, so it must come before this agent's own restic uses that.

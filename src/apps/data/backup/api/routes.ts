@@ -71,7 +71,7 @@ export const backupRoutes = {
       response: schemas.job,
       errors: { 409: "The recovery key has not been saved" },
       event: () => "backups set up",
-      onLeader: ({ body }, backups) => backups.setUp(body),
+      onLeader: ({ body, user }, backups) => backups.setUp(body, user),
     }),
     route("DELETE /argosy/v1/backup/schedule", {
       summary: "Disable scheduled backups",
@@ -134,14 +134,14 @@ export const backupRoutes = {
         { subject: "pr-*", snapshots: [] },
       ),
       event: () => "deletion of backups started",
-      onLeader: ({ body }, backups) => backups.remove(body.subject, body.snapshots),
+      onLeader: ({ body, user }, backups) => backups.remove(body.subject, body.snapshots, user),
     }),
     route("POST /argosy/v1/backup/verify", {
       summary: "Start verifying the repository",
       ...starting,
       body: closed({ all: optional(flag(false, "Read all data instead of the next part")) }, {}),
       event: () => "verification of the backups started",
-      onLeader: ({ body }, backups) => backups.verify(body.all ?? false),
+      onLeader: ({ body, user }, backups) => backups.verify(body.all ?? false, user),
     }),
     route("POST /argosy/v1/backup/restore", {
       summary: "Start restoring every volume whose host is down or whose directory is missing",

@@ -1,13 +1,25 @@
-/** The requests and results of the operations `backup` and `restore`. See docs/internals/format-volumes.md. */
-import { isActive, type Operation, type OperationSummary } from "../../../rollout/operations/core/records.ts";
+/** The requests and results of the operations on backups. See docs/internals/format-volumes.md. */
+import {
+  isActive,
+  type Operation,
+  type OperationSummary,
+  operationNoun,
+} from "../../../rollout/operations/core/records.ts";
 import type { TaskProgress } from "../../volumes/core/views.ts";
 import type { BackupView, JobView, RestoreRequest } from "./views.ts";
 
-/** Every host watches the record, so its lists are cut. Each attempt pauses or stops replicas. */
-export const backupLimits = { backups: 1000, problems: 100, attempts: 3 } as const;
+export const backupLimits = {
+  /** Backups and restores, and as many operations on the repository as a whole. */
+  running: 16,
+  /** Every host watches the record, so its lists are cut. */
+  backups: 1000,
+  problems: 100,
+  /** Each attempt pauses or stops replicas. */
+  attempts: 3,
+} as const;
 
 export interface Report {
-  /** Those that it made or restored. */
+  /** Those that it made, restored or deleted. */
   readonly backups: readonly BackupView[];
   readonly problems: readonly string[];
 }
@@ -26,6 +38,22 @@ export interface BackupIntent {
 
 export interface BackupResult extends Report {
   readonly runs: number;
+}
+
+export interface SetupIntent {
+  /** Names the request in the leader's memory. */
+  readonly key: string;
+}
+
+export interface VerifyIntent {
+  readonly readsAll: boolean;
+}
+
+export interface RemovalIntent {
+  /** A volume's ID, a project, or a pattern such as `pr-*`. */
+  readonly subject: string;
+  /** Those that the user has confirmed. */
+  readonly snapshots: readonly string[];
 }
 
 export interface RestoreIntent extends RestoreRequest {
@@ -86,7 +114,7 @@ export function problemsOf({
   Operation<unknown, Report & Partial<RestoreResult>>,
   "state" | "kind" | "problem" | "result"
 >): readonly string[] {
-  if (state === "cancelled") return [`the ${kind} was cancelled`];
+  if (state === "cancelled") return [`the ${operationNoun(kind)} was cancelled`];
   const problems = [...result.problems, ...(result.parts ?? []).flatMap((part) => part.problem ?? [])];
   return problems.length === 0 && problem !== null ? [problem] : problems;
 }

@@ -74,7 +74,7 @@ export interface BackupView extends Pick<Backup, "volume" | "time" | "kind" | "s
   readonly bytes?: number;
 }
 
-/** Work that the leader does for a request. Without an operation, it is lost when the leader changes. */
+/** A view of an operation on backups, or a listing. A listing has no operation, and is lost when the leader changes. */
 export interface JobView {
   readonly id: string;
   readonly operation?: number | undefined;

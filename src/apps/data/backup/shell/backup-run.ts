@@ -53,8 +53,8 @@ import {
 import { rankOf, sliceMsOf } from "../core/time-slices.ts";
 import { isVerificationDue } from "../core/verification.ts";
 import type { HostRequest } from "../host/host-backups.ts";
-import type { Job } from "./jobs.ts";
 import type { BackupLeader } from "./leader.ts";
+import type { RunningReport } from "./report.ts";
 import type { Repository } from "./repository.ts";
 import { findDamage, findMissing } from "./verify.ts";
 
@@ -84,7 +84,7 @@ export class BackupRun {
   #tags: readonly string[] = [];
   readonly #limit: TimeLimit;
   readonly #leader: BackupLeader;
-  readonly #job: Job;
+  readonly #report: RunningReport;
   readonly #signal: AbortSignal;
   #opened: Promise<Opened> | undefined;
   /** Of the dumps and files of the replica that is being backed up. */
@@ -96,14 +96,14 @@ export class BackupRun {
 
   constructor(
     leader: BackupLeader,
-    job: Job,
-    signal: AbortSignal = leader.volumes.signal,
+    report: RunningReport,
+    signal: AbortSignal,
     limit: TimeLimit = () => Number.POSITIVE_INFINITY,
   ) {
     this.#limit = limit;
     this.#signal = signal;
     this.#leader = leader;
-    this.#job = job;
+    this.#report = report;
   }
 
   /** Leaves out what has been backed up since `since`. */
@@ -128,10 +128,10 @@ export class BackupRun {
     });
     const state = stateIn(registry);
     // The snapshot that this store came from must stay the newest, and retention must wait, until the volumes are back too.
-    if (state.storeId !== modules.storeId && this.#job.problems.length > 0) {
+    if (state.storeId !== modules.storeId && this.#report.problems.length > 0) {
       const storeProblem =
         "the cluster was restored, and the store is left out until every volume is backed up; run agent volume restore --all, or remove the lost volumes";
-      this.#job.problems.push(storeProblem);
+      this.#report.problems.push(storeProblem);
       return this.#leader.updateState(() => ({ storeProblem }));
     }
     if (
@@ -217,7 +217,7 @@ export class BackupRun {
 
   async #saveDirectories(group: readonly Directory[]): Promise<void> {
     const { volumes, modules, registry } = this.#leader;
-    const job = this.#job;
+    const report = this.#report;
     const { machine, hasRemoteWriters = false } = group[0]!;
     await volumes.controller.awaitLateHosts();
     const { cluster } = volumes;
@@ -236,11 +236,9 @@ export class BackupRun {
         parent: parents.find(({ volume }) => volume === id)?.snapshot ?? null,
       })),
     };
-    const progress = (bytes: number): void => {
-      job.bytes += bytes;
-    };
+    const { progress } = report;
     const ids = group.map(({ id }) => id);
-    job.begin(`${ids.join(", ")}: backing up`);
+    report.begin(`${ids.join(", ")}: backing up`);
     const startedAt = Math.floor(modules.clock.wallMs());
     const preempted = new AbortController();
     const signal = AbortSignal.any([this.#signal, preempted.signal]);
@@ -287,16 +285,16 @@ export class BackupRun {
     const leader = this.#leader;
     const verifyProblem = await this.#attempt("failed to verify the backups", async () => {
       const restic = (await leader.open()).restic(this.#signal);
-      this.#job.begin("verifying the repository");
+      this.#report.begin("verifying the repository");
       await findMissing(async () => backupsOf(await restic.snapshots()), leader);
-      await this.#unlocking(() => findDamage(restic, readsAll, leader, this.#job));
+      await this.#unlocking(() => findDamage(restic, readsAll, leader, this.#report));
     });
     await leader.updateState(() => ({ verifyProblem }));
   }
 
   #reportLosses(): void {
     const { catalog, wallMs } = this.#leader.volumes.cluster;
-    this.#job.problems.push(...lossesOf(statusOf(catalog, wallMs).subjects, stateIn(catalog.registry)));
+    this.#report.problems.push(...lossesOf(statusOf(catalog, wallMs).subjects, stateIn(catalog.registry)));
   }
 
   /** The wanted data, and the rest of its replicas'. The losses of other projects are not for a deployer to see. */
@@ -305,14 +303,14 @@ export class BackupRun {
     await this.#volumes(isWanted);
     await this.#directories(isWanted);
     if (stateIn(this.#leader.registry).damage !== null) {
-      if (isForDeployer) this.#job.problems.push("the backup repository is damaged; ask an operator");
+      if (isForDeployer) this.#report.problems.push("the backup repository is damaged; ask an operator");
       else this.#reportLosses();
       return;
     }
-    if (this.#job.backups.length === 0) return;
+    if (this.#report.backups.length === 0) return;
     const restic = (await this.#open()).repository.restic(this.#signal);
     // Retention removes them otherwise.
-    await this.#leader.jobs.attempt(async () => restic.forget(pendingIds(await restic.snapshots())));
+    await this.#leader.attempt(async () => restic.forget(pendingIds(await restic.snapshots())));
   }
 
   /** Returns the volumes that it has dealt with. */
@@ -372,7 +370,7 @@ export class BackupRun {
 
   async #save({ volumes: all, standbys = [], unit }: Source, dump: DumpPolicy | null): Promise<void> {
     const { volumes: leader, modules } = this.#leader;
-    const job = this.#job;
+    const report = this.#report;
     const volumes = await this.#withDirectories(all);
     const [first] = volumes;
     if (!first) return;
@@ -423,11 +421,9 @@ export class BackupRun {
         changed.abort(new Preempted());
     });
     const signal = AbortSignal.any([this.#signal, changed.signal]);
-    const progress = (bytes: number): void => {
-      job.bytes += bytes;
-    };
+    const { progress } = report;
     try {
-      job.begin(`${idsOf(volumes)}: backing up`);
+      report.begin(`${idsOf(volumes)}: backing up`);
       const startedAt = Math.floor(modules.clock.wallMs());
       const result = await this.#unlocking(() =>
         repository.onHost(first.machine, request, { signal, progress }),
@@ -469,7 +465,7 @@ export class BackupRun {
       if (isKnown || found.some(({ name, state }) => name === volume.name && state === "active"))
         present.push(volume);
       else {
-        this.#job.notes.push(`${volumeId(volume)}: has no data yet`);
+        this.#report.notes.push(`${volumeId(volume)}: has no data yet`);
         await this.#record([volume], { backupProblem: null });
       }
     }
@@ -494,7 +490,7 @@ export class BackupRun {
   /** Records a failure. Returns the IDs of the volumes that it concerns. */
   async giveUp(id: string, backupProblem: string): Promise<string[]> {
     const volume = this.#leader.volumes.cluster.catalog.allVolumes().find((each) => volumeId(each) === id);
-    this.#job.problems.push(`the backup of ${id} failed: ${backupProblem}`);
+    this.#report.problems.push(`the backup of ${id} failed: ${backupProblem}`);
     const directories = directoriesToSave(this.#leader.volumes.cluster).filter((each) => each.id === id);
     if (directories.length > 0) await this.#recordDirectories(directories, { problem: backupProblem });
     if (!volume) return [id];
@@ -520,7 +516,7 @@ export class BackupRun {
 
   #recordPause(ids: readonly string[], { method, pauseMs }: Captured): Promise<void> {
     const known = new Set(this.#leader.volumes.cluster.catalog.allVolumes().map(volumeId));
-    if (pauseMs > 0) this.#job.notes.push(`${ids.join(", ")}: paused for ${pauseMs} ms (${method})`);
+    if (pauseMs > 0) this.#report.notes.push(`${ids.join(", ")}: paused for ${pauseMs} ms (${method})`);
     return this.#leader.updateState(({ pauses, directories }) => ({
       pauses: Object.fromEntries([
         ...Object.entries(pauses).filter(([id]) => known.has(id) || id in directories),
@@ -531,14 +527,12 @@ export class BackupRun {
 
   async #images(wanted: readonly string[]): Promise<void> {
     const { modules } = this.#leader;
-    const job = this.#job;
+    const report = this.#report;
     await modules.withImages?.(wanted, async (directory, digests, bytes) => {
       const restic = (await this.#open()).repository.restic(this.#signal);
-      job.begin(`${imagesId}: backing up`);
+      report.begin(`${imagesId}: backing up`);
       const time = Math.floor(modules.clock.wallMs());
-      const progress = (saved: number): void => {
-        job.bytes += saved;
-      };
+      const { progress } = report;
       const tags = [kindTag("images"), bytesTag(bytes), ...digests.map(imageTag)];
       const options = { tags, time, host: modules.host.name, progress, parent: null };
       const snapshot = await this.#unlocking(() => restic.saveDirectory(directory, imagesId, options));
@@ -549,9 +543,9 @@ export class BackupRun {
   /** The snapshot counts as a backup only after its images have been saved, or have failed. */
   async #store(): Promise<void> {
     const { modules, volumes } = this.#leader;
-    const job = this.#job;
+    const report = this.#report;
     const { repository } = await this.#open();
-    job.begin(`${storeId}: backing up`);
+    report.begin(`${storeId}: backing up`);
     const time = Math.floor(modules.clock.wallMs());
     const images = new Set<string>();
     const noteImages = (): void => {
@@ -563,7 +557,7 @@ export class BackupRun {
       noteImages();
       // A blob is valid only until the next one is read.
       for await (const { blob } of modules.admin.snapshot({ signal })) {
-        job.bytes += blob.length;
+        report.progress(blob.length);
         yield Buffer.from(blob);
       }
       noteImages();
@@ -601,23 +595,24 @@ export class BackupRun {
       throw conflict(
         `the leader does not find the new snapshot in ${repository.settings.repository}; run agent backup setup to check the hosts`,
       );
-    this.#job.add(made);
+    this.#report.add(made);
   }
 
   /** A restore skips or interrupts the prune, and the next run then frees the space. */
   async forget(snapshots: readonly string[]): Promise<void> {
     const { repository } = await this.#open();
-    this.#job.begin("removing the backups");
+    this.#report.begin("removing the backups");
     await this.#unlocking(() => repository.restic(this.#signal).forget(snapshots));
     if (stateIn(this.#leader.registry).damage === null)
-      await this.#leader.pruning((signal) =>
-        this.#unlocking(() => repository.restic(signal).prune(), signal),
-      );
+      await this.#leader.pruning((pruning) => {
+        const signal = AbortSignal.any([pruning, this.#signal]);
+        return this.#unlocking(() => repository.restic(signal).prune(), signal);
+      });
   }
 
   async #retain(): Promise<void> {
     const { repository } = await this.#open();
-    this.#job.begin("removing old backups");
+    this.#report.begin("removing old backups");
     await this.#leader.pruning(async (pruning) => {
       const signal = AbortSignal.any([pruning, this.#signal]);
       const restic = repository.restic(signal);
@@ -629,7 +624,7 @@ export class BackupRun {
 
   /** Only a lock's own host can tell that its process has ended, so every server and every host with a volume removes the stale ones. */
   async #unlocking<Result>(work: () => Promise<Result>, signal = this.#signal): Promise<Result> {
-    const { volumes, modules, jobs } = this.#leader;
+    const { volumes, modules } = this.#leader;
     const { repository } = await this.#open();
     if (this.#lock) throw this.#lock;
     for (let attempt = 0; ; attempt++) {
@@ -640,7 +635,7 @@ export class BackupRun {
         if (attempt === lockWaitsMs.length) this.#lock = error;
         if (this.#lock) throw error;
       }
-      this.#job.begin("waiting for the repository's lock");
+      this.#report.begin("waiting for the repository's lock");
       await sleep(modules.clock, lockWaitsMs[attempt]!, signal);
       await repository.restic(signal).removeStaleLocks();
       const { cluster } = volumes;
@@ -650,7 +645,7 @@ export class BackupRun {
       const machines = new Set([...servers, ...cluster.catalog.allVolumes().map((each) => each.machine)]);
       for (const machine of attempt === 0 ? machines : [])
         if (isLive(machine, cluster))
-          await jobs.attempt(() =>
+          await this.#leader.attempt(() =>
             repository.onHost(machine, { type: "unlock" }, { signal, progress: () => {} }),
           );
     }
@@ -659,7 +654,7 @@ export class BackupRun {
   /** Once per run, so that a dead repository costs one timeout. */
   #open(): Promise<Opened> {
     this.#opened ??= this.#leader.open().then(async (repository) => {
-      this.#job.begin("opening the repository");
+      this.#report.begin("opening the repository");
       return {
         repository,
         backups: backupsOf(await repository.restic(this.#signal).snapshots()),
@@ -669,14 +664,14 @@ export class BackupRun {
   }
 
   async #attempt(failure: string, work: () => Promise<void>, advice?: string): Promise<string | null> {
-    const { jobs, modules } = this.#leader;
+    const { modules } = this.#leader;
     const result = work();
-    const cause = await jobs.attempt(() => result);
+    const cause = await this.#leader.attempt(() => result);
     this.#signal.throwIfAborted();
     await result.catch((error: unknown) => error instanceof Preempted && Promise.reject(error));
     if (cause === null) return null;
     const problem = advice ? `${cause}; ${advice}` : cause;
-    this.#job.problems.push(`${failure}: ${problem}`);
+    this.#report.problems.push(`${failure}: ${problem}`);
     modules.logger.warn({ problem: `${failure}: ${problem}` }, "backup failed");
     return problem;
   }

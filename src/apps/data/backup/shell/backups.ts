@@ -1,6 +1,5 @@
 /** Runs the operation `backup`, and begins one whenever the schedule is due. */
 
-import { repeat } from "../../../../base/repeat.ts";
 import { TaskLoop } from "../../../../base/task-loop.ts";
 import { conflict } from "../../../../cluster/records/core/service-error.ts";
 import type { Grant } from "../../../../host/routes/core/access.ts";
@@ -16,8 +15,8 @@ import { backupKeys, type State, settingsIn, stateIn } from "../core/records.ts"
 import { afterAttempt, dueRun, nextRunAt } from "../core/schedule.ts";
 import { limitMsOf, rankOf, sliceLimits } from "../core/time-slices.ts";
 import { BackupRun, type TimeLimit } from "./backup-run.ts";
-import { Job } from "./jobs.ts";
 import type { BackupLeader } from "./leader.ts";
+import { RunningReport } from "./report.ts";
 
 type Backup = RunningOperation<BackupIntent, BackupResult>;
 
@@ -25,7 +24,6 @@ type Backup = RunningOperation<BackupIntent, BackupResult>;
 const waitMs = { min: 1000, max: 60_000 } as const;
 /** After the store has rejected the state of a run. */
 const retryMs = { first: 60_000, max: 60_000 } as const;
-const progressMs = 200;
 
 export class Backups {
   readonly #leader: BackupLeader;
@@ -54,23 +52,16 @@ export class Backups {
   }
 
   async #finish(operation: Backup): Promise<void> {
-    const leader = this.#leader;
-    const { signal, record } = operation;
-    const job = new Job();
-    const stopShowing = repeat(leader.modules.clock, progressMs, () => operation.show(job.step, job.bytes));
-    const problem = await leader.jobs.attempt(() =>
-      record.request.yields ? this.#backUpInSlices(operation, job) : this.#backUp(operation, job),
+    const { request } = operation.record;
+    const report = new RunningReport(operation, this.#leader);
+    await report.run(() =>
+      request.yields ? this.#backUpInSlices(operation, report) : this.#backUp(operation, report),
     );
-    stopShowing();
-    leader.volumes.signal.throwIfAborted();
-    if (problem !== null && !signal.aborted) job.problems.push(problem);
-    job.problems.push(...this.#unreachableData(record.request));
-    const problems = job.problems.slice(0, backupLimits.problems);
-    const backups = record.request.isScheduled ? [] : job.backups.slice(0, backupLimits.backups);
-    await operation.update({ backups, problems }, ...job.notes);
-    if (record.request.isScheduled) await this.#endScheduled(job, problems.length > 0 && !signal.aborted);
-    if (problem !== null) signal.throwIfAborted();
-    if (problems.length > 0) throw conflict(problems.join("; "));
+    report.problems.push(...this.#unreachableData(request));
+    await report.save({ listsBackups: !request.isScheduled });
+    if (request.isScheduled)
+      await this.#endScheduled(report, report.problems.length > 0 && !operation.signal.aborted);
+    report.assertSucceeded();
   }
 
   /** Outside the run, because they say nothing about whether the volumes of a restored cluster are back. */
@@ -81,13 +72,13 @@ export class Backups {
       .map(({ id, problem }) => `the backup of ${id} failed: ${problem}`);
   }
 
-  async #backUp(operation: Backup, job: Job): Promise<void> {
+  async #backUp(operation: Backup, report: RunningReport): Promise<void> {
     const { signal, record } = operation;
     const { request } = record;
     // An operator that asks for one volume has chosen to wait for it.
     const limit: TimeLimit = (sliceMs, isDeployers) =>
       isDeployers && request.volume === null && !request.project ? sliceMs : Number.POSITIVE_INFINITY;
-    const run = new BackupRun(this.#leader, job, signal, limit);
+    const run = new BackupRun(this.#leader, report, signal, limit);
     const work = async (): Promise<void> => {
       await this.#countRun(operation);
       if (request.volume !== null || request.project) return run.some(this.#wantedBy(request), false);
@@ -96,26 +87,27 @@ export class Backups {
       const due = await this.#recordDue();
       if (due) await run.all(due.startedAt);
     };
-    await this.#leader.exclusively(job, work, signal);
-    const ids = await this.#leaveToOperation(run, job);
+    await this.#leader.exclusively(report, work, signal);
+    const ids = await this.#leaveToOperation(run, report);
     // The next scheduled run must not wait for them.
-    if (!request.isScheduled) await this.#follow(ids, operation, job);
+    if (!request.isScheduled) await this.#follow(ids, operation, report);
   }
 
   /** One volume at a time, so that other backups can run in between. */
-  async #backUpInSlices(operation: Backup, job: Job): Promise<void> {
+  async #backUpInSlices(operation: Backup, report: RunningReport): Promise<void> {
     const leader = this.#leader;
-    const [{ signal, record }, { clock }] = [operation, leader.modules];
+    const { signal, record } = operation;
+    const { clock } = leader.modules;
     await this.#countRun(operation);
     const { catalog } = leader.volumes.cluster;
     let queue = [...catalog.allVolumes(), ...directoriesToSave(leader.volumes.cluster)]
       .filter(this.#wantedBy(record.request))
       .map((data) => ({ id: idOf(data), rank: rankOf(data, catalog), spentMs: 0 }));
-    if (queue.length === 0) job.notes.push(`${record.subject} has no volumes, so nothing was backed up`);
+    if (queue.length === 0) report.notes.push(`${record.subject} has no volumes, so nothing was backed up`);
     while (queue.length > 0) {
       const next = queue.sort((a, b) => a.rank - b.rank || a.spentMs - b.spentMs)[0]!;
       const hasPeer = queue[1]?.rank === next.rank;
-      const run = new BackupRun(leader, job, signal, (sliceMs) =>
+      const run = new BackupRun(leader, report, signal, (sliceMs) =>
         limitMsOf(sliceMs, next.spentMs, hasPeer && leader.waiting === "none" ? "yielding" : leader.waiting),
       );
       const work = async (): Promise<void> => {
@@ -123,7 +115,7 @@ export class Backups {
         await run.some((data) => idOf(data) === next.id, record.grant !== undefined);
         next.spentMs += clock.now() - begunAt;
       };
-      await leader.exclusively(job, work, signal, true);
+      await leader.exclusively(report, work, signal, true);
       if (run.unfinished.length > 0 && next.spentMs < sliceLimits.totalMs) continue;
       const advice = `check its backup command, or let an operator run agent volume backup ${next.id}`;
       const failed =
@@ -148,8 +140,8 @@ export class Backups {
   }
 
   /** Returns the operations that back up what the run has left over. */
-  async #leaveToOperation(run: BackupRun, job: Job): Promise<number[]> {
-    const { jobs, volumes } = this.#leader;
+  async #leaveToOperation(run: BackupRun, report: RunningReport): Promise<number[]> {
+    const { volumes } = this.#leader;
     const earlier = volumes.controller.operations
       .active<BackupIntent, BackupResult>("backup")
       .filter(({ request }) => request.only?.some((id) => run.unfinished.includes(id)));
@@ -157,29 +149,29 @@ export class Backups {
     const only = run.unfinished.filter((id) => !earlier.some(({ request }) => request.only!.includes(id)));
     const begin = async (): Promise<number> =>
       ids.push(await this.begin({ volume: null, only, yields: true }));
-    const problem = only.length > 0 ? await jobs.attempt(begin) : null;
+    const problem = only.length > 0 ? await this.#leader.attempt(begin) : null;
     if (problem !== null) for (const id of only) await run.giveUp(id, problem);
     if (ids.length > 0)
-      job.notes.push(
+      report.notes.push(
         `${run.unfinished[0]} needs more than its time slice; the volumes of deployers continue in operation ${ids.join(", ")}`,
       );
     return ids;
   }
 
-  async #follow(ids: readonly number[], operation: Backup, job: Job): Promise<void> {
+  async #follow(ids: readonly number[], operation: Backup, report: RunningReport): Promise<void> {
     const { operations } = this.#leader.volumes.controller;
     for (const id of ids) {
-      job.begin(`waiting for operation ${id}`);
+      report.begin(`waiting for operation ${id}`);
       await operation.until(() => !isActive(operations.find(id) ?? { state: "succeeded" }));
       const ended = operations.find(id) as Operation<BackupIntent, BackupResult> | undefined;
-      job.add(ended?.result.backups ?? []);
-      job.problems.push(...(ended ? problemsOf(ended) : []));
+      report.add(ended?.result.backups ?? []);
+      report.problems.push(...(ended ? problemsOf(ended) : []));
     }
   }
 
-  async #endScheduled({ backups, problems }: Job, needsRetry: boolean): Promise<void> {
+  async #endScheduled({ backups, problems }: RunningReport, needsRetry: boolean): Promise<void> {
     const leader = this.#leader;
-    await leader.jobs.attempt(() =>
+    await leader.attempt(() =>
       leader.updateState(({ run }) => ({ run: run && afterAttempt(run, needsRetry, this.#now()) })),
     );
     leader.modules.logger.info(

@@ -1,5 +1,6 @@
 /** What the backup operations of one leadership share. Those that write to the repository run one at a time. */
 
+import { AgentError, messageOf } from "../../../../base/errors.ts";
 import type { Clock, Logger } from "../../../../base/ports.ts";
 import { SerialQueue } from "../../../../base/serial-queue.ts";
 import { conflict, ServiceError } from "../../../../cluster/records/core/service-error.ts";
@@ -8,7 +9,11 @@ import type { AdminClient } from "../../../../store/state/admin.ts";
 import { mayBeLateForMs } from "../../../../units/core/host-state.ts";
 import type { Registry } from "../../../../units/core/registry.ts";
 import type { Cluster } from "../../../rollout/controller/core/observe.ts";
-import type { Intent } from "../../../rollout/operations/core/records.ts";
+import {
+  type Intent,
+  type OperationKind,
+  repositoryKinds,
+} from "../../../rollout/operations/core/records.ts";
 import type { RunningOperation } from "../../../rollout/operations/shell/runner.ts";
 import { grantKey, isWithinShare, projectOfVolume } from "../../../spec/model/grant.ts";
 import { isHostPath, type Volume, volumeId } from "../../../spec/model/volumes.ts";
@@ -16,14 +21,15 @@ import { findVolume } from "../../volumes/core/groups.ts";
 import type { RunningTask, VolumeLeader } from "../../volumes/shell/leader.ts";
 import type { Standbys } from "../../volumes/standby/shell/standbys.ts";
 import { locationOfVolume, outermostPaths } from "../core/directories.ts";
-import type { BackupIntent } from "../core/operations.ts";
+import { type BackupIntent, backupLimits } from "../core/operations.ts";
 import { backupKeys, type State, stateIn } from "../core/records.ts";
+import { type FoundBackup, underPresentIds } from "../core/renames.ts";
 import { damageIn } from "../core/repository.ts";
 import { nameInBackup } from "../core/restore.ts";
 import { isOwnSnapshot } from "../core/snapshot-restore.ts";
+import { backupsOf } from "../core/snapshots.ts";
 import type { Waiting } from "../core/time-slices.ts";
 import type { BackupView } from "../core/views.ts";
-import { type Job, Jobs, jobLimits } from "./jobs.ts";
 import { openRepository, type Repository, type RepositoryModules, requireSettings } from "./repository.ts";
 
 export interface BackupModules extends RepositoryModules {
@@ -44,12 +50,14 @@ export interface BackupModules extends RepositoryModules {
   readonly logger: Logger;
 }
 
-const loadErrorsLengthMax = 8192;
+const loadErrorLimits = { length: 8192, operations: 64 } as const;
+export const problemLengthMax = 600;
+export const leaderChanged =
+  "the leader changed before the operation ended; see agent backup status, and run the command again";
 
 export class BackupLeader {
   readonly volumes: VolumeLeader;
   readonly modules: BackupModules;
-  readonly jobs: Jobs;
   /** By operation. */
   readonly loadErrors: Map<number, string> = new Map();
   readonly #queue = new SerialQueue();
@@ -64,9 +72,6 @@ export class BackupLeader {
   constructor(volumes: VolumeLeader, modules: BackupModules) {
     this.volumes = volumes;
     this.modules = modules;
-    this.jobs = new Jobs(volumes.signal, modules.logger, () =>
-      volumes.controller.operations.changes.notify(),
-    );
   }
 
   get registry(): Registry {
@@ -75,6 +80,26 @@ export class BackupLeader {
 
   open(): Promise<Repository> {
     return openRepository(this.registry, this.modules);
+  }
+
+  /** The backups in the repository, under the present IDs of their volumes. */
+  async list(signal: AbortSignal): Promise<FoundBackup[]> {
+    const snapshots = await (await this.open()).restic(signal).snapshots();
+    return underPresentIds(backupsOf(snapshots), this.volumes.cluster.catalog.allVolumes());
+  }
+
+  /** Resolves to why `work` failed, or to null. */
+  async attempt(work: () => Promise<unknown>): Promise<string | null> {
+    try {
+      await work();
+      return null;
+    } catch (error) {
+      if (this.volumes.signal.aborted) return leaderChanged;
+      // A bug here must not stop one leader after another.
+      if (!(error instanceof AgentError))
+        this.modules.logger.error({ error }, "backup operation failed unexpectedly");
+      return messageOf(error).slice(0, problemLengthMax);
+    }
   }
 
   /** The key cannot go into the repository, because every host with a volume gets the password. Throws ServiceError. */
@@ -95,19 +120,23 @@ export class BackupLeader {
       this.volumes.step(({ cluster, write }) => {
         const intent = decide(cluster);
         if (needsRepository) requireSettings(this.registry);
-        const active = operations.active<Partial<BackupIntent>, unknown>("backup", "restore");
+        // Counted apart, so that a queue of verifications cannot keep the schedule or a restore from starting.
+        const kinds: readonly OperationKind[] = repositoryKinds.some((kind) => kind === intent.kind)
+          ? repositoryKinds
+          : ["backup", "restore"];
+        const active = operations.active<Partial<BackupIntent>, unknown>(...kinds);
         const { length } = active;
         const holderOf = ({ grant }: Pick<Intent, "grant">): string | undefined => grant && grantKey(grant);
         const own = active.filter(
           (each) => each.request.yields && holderOf(each) === holderOf(intent),
         ).length;
         const isCounted = (intent.request as Partial<BackupIntent>).yields;
-        if (isCounted && !isWithinShare({ own, all: length, limit: jobLimits.running }))
+        if (isCounted && !isWithinShare({ own, all: length, limit: backupLimits.running }))
           throw new ServiceError(
             "services.busy",
             `${own} backups of deployers' volumes are waiting; try again later`,
           );
-        if (length >= jobLimits.running)
+        if (length >= backupLimits.running)
           throw new ServiceError("services.busy", `${length} backup operations are running; try again later`);
         // Only a full name, such as db.shop or db.shop/data, says which project it concerns.
         const project = intent.project ?? projectOfVolume(`${intent.subject}/`);
@@ -123,12 +152,12 @@ export class BackupLeader {
 
   /** `signal` ends the wait for its turn. */
   exclusively<Result>(
-    job: Pick<Job, "begin">,
+    report: { begin(step: string): void },
     work: () => Promise<Result>,
     signal: AbortSignal = this.volumes.signal,
     yields = false,
   ): Promise<Result> {
-    job.begin("waiting for another backup");
+    report.begin("waiting for another backup");
     return new Promise((resolve, reject) => {
       signal.throwIfAborted();
       const waiter = { yields };
@@ -142,7 +171,7 @@ export class BackupLeader {
         this.#waiters.delete(waiter);
         signal.removeEventListener("abort", giveUp);
         signal.throwIfAborted();
-        job.begin("starting");
+        report.begin("starting");
         return work();
       });
       result.then(resolve, reject);
@@ -181,7 +210,7 @@ export class BackupLeader {
     };
     return this.reading(() => this.#fills.run(restore, to)).catch(async (error: unknown) => {
       const damage = damageIn(error);
-      if (damage !== null) await this.jobs.attempt(() => this.updateState(() => ({ damage })));
+      if (damage !== null) await this.attempt(() => this.updateState(() => ({ damage })));
       throw error;
     });
   }
@@ -207,8 +236,9 @@ export class BackupLeader {
   }
 
   keepLoadErrors(operation: number, errors: string): void {
-    this.loadErrors.set(operation, errors.slice(0, loadErrorsLengthMax));
-    for (const id of [...this.loadErrors.keys()].slice(0, -jobLimits.remembered)) this.loadErrors.delete(id);
+    this.loadErrors.set(operation, errors.slice(0, loadErrorLimits.length));
+    for (const id of [...this.loadErrors.keys()].slice(0, -loadErrorLimits.operations))
+      this.loadErrors.delete(id);
   }
 
   /** For restores, which take no lock in the repository. They interrupt a prune, which restic allows at any time. */

@@ -6,7 +6,7 @@ import { defaultProject } from "../../../../cluster/trust/core/project-patterns.
 import type { Grant } from "../../../../host/routes/core/access.ts";
 import { assertNoneOf } from "../../../deploy/services/core/project-operations.ts";
 import type { Catalog } from "../../../rollout/controller/core/catalog.ts";
-import { isActive, type Operation } from "../../../rollout/operations/core/records.ts";
+import { backupKinds, isActive, type Operation } from "../../../rollout/operations/core/records.ts";
 import type { Wait } from "../../../rollout/operations/shell/changes.ts";
 import type { OperationRunner, RunningOperation } from "../../../rollout/operations/shell/runner.ts";
 import { assertProject, hasProject, projectOfVolume } from "../../../spec/model/grant.ts";
@@ -17,11 +17,9 @@ import type { VolumeLeader } from "../../volumes/shell/leader.ts";
 import { assertHostsKnowPaths, isDirectoryId, restoreTarget } from "../core/directories.ts";
 import { jobOf, type Report, type RestoreIntent, type RestoreResult } from "../core/operations.ts";
 import { backupKeys, settingsIn } from "../core/records.ts";
-import { removableBackups } from "../core/removal.ts";
-import { type FoundBackup, listedId, projectAndName, underPresentIds } from "../core/renames.ts";
+import { type FoundBackup, listedId, projectAndName } from "../core/renames.ts";
 import { planServiceRestore, type ServiceRestoreRecord } from "../core/service-restore.ts";
 import { snapshotSourceOf, snapshotToRestore } from "../core/snapshot-restore.ts";
-import { backupsOf } from "../core/snapshots.ts";
 import { policyOf, statusOf } from "../core/status.ts";
 import type {
   BackupStatus,
@@ -30,21 +28,22 @@ import type {
   ServiceRestoreRequest,
   SetupRequest,
 } from "../core/views.ts";
-import { BackupRun } from "./backup-run.ts";
 import { Backups } from "./backups.ts";
 import { restoreDirectory } from "./directory-restore.ts";
-import { type Job, jobLimits } from "./jobs.ts";
 import { BackupLeader, type BackupModules } from "./leader.ts";
+import { Listings } from "./listings.ts";
 import { requireSettings } from "./repository.ts";
+import { RepositoryOperations } from "./repository-operations.ts";
 import { type RestoreOperation, VolumeRestore } from "./restores.ts";
 import { ServiceRestore, type ServiceRestoreOperation } from "./service-restore.ts";
-import { checkSetup, setUp } from "./setup.ts";
 
 const listMs = 5000;
 
 export class BackupOperations {
   readonly #leader: BackupLeader;
   readonly #backups: Backups;
+  readonly #repository: RepositoryOperations;
+  readonly #listings: Listings;
   readonly #runner: OperationRunner;
 
   /** Also starts the schedule, and continues the operations of earlier leaders. */
@@ -66,6 +65,8 @@ export class BackupOperations {
           ).finish();
     });
     this.#backups = new Backups(leader);
+    this.#repository = new RepositoryOperations(leader);
+    this.#listings = new Listings(leader);
   }
 
   async status(): Promise<BackupStatus> {
@@ -85,13 +86,8 @@ export class BackupOperations {
     return { errors: this.#leader.loadErrors.get(operation) ?? null };
   }
 
-  async setUp(request: SetupRequest): Promise<JobView> {
-    const leader = this.#leader;
-    checkSetup(request, leader.modules.clock.wallMs());
-    // Rejects on a cluster without secrets.
-    await leader.modules.secrets.list();
-    await leader.assertKeySaved("agent backup setup");
-    return leader.jobs.start((job) => leader.exclusively(job, () => setUp(request, leader, job)));
+  async setUp(request: SetupRequest, user?: string): Promise<JobView> {
+    return this.#job(await this.#repository.beginSetup(request, user));
   }
 
   async disable(): Promise<BackupStatus> {
@@ -106,21 +102,21 @@ export class BackupOperations {
     const leader = this.#leader;
     if (text !== null) assertProject(grant, projectOfVolume(text), `the volume ID ${text}`);
     const known = text === null ? undefined : matchingVolume(text, leader.volumes.cluster.catalog);
-    if (grant && this.#leader.jobs.running >= jobLimits.running / 2)
-      throw new ServiceError("services.busy", "too many lists of backups are being read; try again later");
-    return this.#start(async (job) => {
-      job.begin("listing the backups");
-      const found = (await this.#found()).filter(({ volume }) => hasProject(grant, projectOfVolume(volume)));
+    requireSettings(leader.registry);
+    const list = async (): Promise<FoundBackup[]> => {
+      const all = await leader.list(leader.volumes.signal);
+      const found = all.filter(({ volume }) => hasProject(grant, projectOfVolume(volume)));
       const id = known ? volumeId(known) : text && (listedId(text, found) ?? text);
-      job.add(found.filter(({ volume }) => id === null || volume === id));
-    });
+      return found.filter(({ volume }) => id === null || volume === id);
+    };
+    return this.#listings.start(list, grant !== undefined);
   }
 
   /** The commands that a deployer may run. */
   within(grant: Grant): Pick<BackupOperations, "list" | "backUp" | "backUpProject" | "job" | "watch"> {
     const watch = async (id: string, wait: Wait): Promise<JobView> => {
       const found = this.#runner.find(Number(id));
-      // The ID of a job in memory is random, and only its caller knows it.
+      // The ID of a listing is random, and only its caller knows it.
       if (found && !(found.grant && hasProject(grant, found.project ?? defaultProject)))
         throw new ServiceError("services.not-found", "backup job not found; see agent operation list");
       return this.watch(id, wait);
@@ -134,26 +130,16 @@ export class BackupOperations {
     };
   }
 
-  async remove(subject: string, snapshots: readonly string[]): Promise<JobView> {
-    const leader = this.#leader;
-    const work = async (job: Job): Promise<void> => {
-      const existing = (await this.status()).subjects.map(({ id }) => id);
-      const removed = removableBackups(subject, await this.#found(), existing).filter(({ snapshot }) =>
-        snapshots.includes(snapshot),
-      );
-      await new BackupRun(leader, job).forget([...new Set(removed.map(({ snapshot }) => snapshot))]);
-      job.add(removed);
-    };
-    return this.#start((job) => leader.exclusively(job, () => work(job)));
+  async remove(subject: string, snapshots: readonly string[], user?: string): Promise<JobView> {
+    return this.#job(await this.#repository.beginRemoval({ subject, snapshots }, user));
   }
 
   async run(user?: string): Promise<JobView> {
     return this.#job(await this.#backups.begin({ volume: null }, user));
   }
 
-  async verify(readsAll: boolean): Promise<JobView> {
-    const leader = this.#leader;
-    return this.#start((job) => leader.exclusively(job, () => new BackupRun(leader, job).verify(readsAll)));
+  async verify(readsAll: boolean, user?: string): Promise<JobView> {
+    return this.#job(await this.#repository.beginVerification({ readsAll }, user));
   }
 
   async backUpProject(project: string, user?: string, grant?: Grant): Promise<JobView> {
@@ -276,22 +262,11 @@ export class BackupOperations {
     if (snapshots) snapshotToRestore(source, snapshots, request, Boolean(settingsIn(registry)));
   }
 
-  async #found(): Promise<FoundBackup[]> {
-    const { volumes } = this.#leader;
-    const snapshots = await (await this.#leader.open()).restic(volumes.signal).snapshots();
-    return underPresentIds(backupsOf(snapshots), volumes.cluster.catalog.allVolumes());
-  }
-
   #job(id: string | number): JobView {
     const operation = this.#runner.find(Number(id));
-    return operation?.kind === "backup" || operation?.kind === "restore"
-      ? jobOf(operation as Operation<unknown, Report>, this.#runner.progressOf(operation))
-      : this.#leader.jobs.find(String(id));
-  }
-
-  #start(work: (job: Job) => Promise<void>): Job {
-    requireSettings(this.#leader.registry);
-    return this.#leader.jobs.start(work);
+    const isOwn = backupKinds.some((kind) => kind === operation?.kind);
+    if (!operation || !isOwn) return this.#listings.find(String(id));
+    return jobOf(operation as Operation<unknown, Report>, this.#runner.progressOf(operation));
   }
 }
 

@@ -39,8 +39,7 @@ import {
 } from "../core/snapshot-restore.ts";
 import { type Backup, backupsOf, chooseBackups } from "../core/snapshots.ts";
 import { policyOf } from "../core/status.ts";
-import { problemLengthMax } from "./jobs.ts";
-import type { BackupLeader } from "./leader.ts";
+import { type BackupLeader, problemLengthMax } from "./leader.ts";
 
 /** The longest time between two regular snapshots. */
 const snapshotGapMs = 3_600_000;

@@ -22,8 +22,8 @@ import { checkAccess, locationOf } from "../core/repository.ts";
 import { backupsOf } from "../core/snapshots.ts";
 import type { SetupRequest } from "../core/views.ts";
 import { Restic } from "../host/restic.ts";
-import type { Job } from "./jobs.ts";
 import type { BackupLeader } from "./leader.ts";
+import type { RunningReport } from "./report.ts";
 import { Repository, secretName } from "./repository.ts";
 
 const hostsAtOnce = 8;
@@ -38,7 +38,12 @@ export function checkSetup({ repository, credentials, image, schedule }: SetupRe
     );
 }
 
-export async function setUp(request: SetupRequest, leader: BackupLeader, job: Job): Promise<void> {
+export async function setUp(
+  request: SetupRequest,
+  leader: BackupLeader,
+  report: RunningReport,
+  signal: AbortSignal,
+): Promise<void> {
   const { modules, volumes, registry } = leader;
   const { repository, credentials } = request;
   const before = settingsIn(registry);
@@ -46,9 +51,9 @@ export async function setUp(request: SetupRequest, leader: BackupLeader, job: Jo
   using cleanup = new DisposableStack();
   modules.imagesInSetup?.add(access.image);
   cleanup.defer(() => void modules.imagesInSetup?.delete(access.image));
-  const restic = new Restic(access, modules.host, volumes.signal);
+  const restic = new Restic(access, modules.host, signal);
   const isDirectory = locationOf(repository).type === "directory";
-  job.begin("opening the repository");
+  report.begin("opening the repository");
   // restic would create it, on the local disk if a mount is missing.
   if (isDirectory && !(await stat(repository).catch(() => null))?.isDirectory())
     throw conflict(
@@ -58,7 +63,7 @@ export async function setUp(request: SetupRequest, leader: BackupLeader, job: Jo
     if (!(error instanceof ServiceError) || error.code !== "services.not-found") throw error;
     await restic.init();
     if (isDirectory) await syncPath(`${repository}/data`);
-    job.notes.push(`Created a restic repository at ${repository}`);
+    report.notes.push(`Created a restic repository at ${repository}`);
     return restic.repositoryId();
   });
   const backups = backupsOf(await restic.snapshots());
@@ -70,15 +75,20 @@ export async function setUp(request: SetupRequest, leader: BackupLeader, job: Jo
     );
   const given = Object.entries(request.keep ?? {}).filter(([, count]) => count !== undefined);
   const settings: Settings = {
-    ...{ format: 1, repository, repositoryId, image: access.image, secretVersion: 0 },
+    format: 1,
+    repository,
+    repositoryId,
+    image: access.image,
+    secretVersion: 0,
     cluster: before?.cluster ?? randomUUID(),
     schedule: request.schedule ?? before?.schedule ?? defaults.schedule,
     keep: { ...(before?.keep ?? defaults.keep), ...Object.fromEntries(given) } as Retention,
     freezeLimitMs: request.freezeLimitMs ?? before?.freezeLimitMs ?? defaults.freezeLimitMs,
     since: Math.floor(modules.clock.wallMs()),
   };
-  await checkHosts(new Repository(settings, access, modules), isDirectory, leader, job);
-  if (job.problems.length > 0) throw conflict("the settings were not changed");
+  await checkHosts(new Repository(settings, access, modules), leader, report, signal);
+  signal.throwIfAborted();
+  if (report.problems.length > 0) throw conflict("the settings were not changed");
   const version = await modules.secrets.writeInternal(secretName, utf8.encode(JSON.stringify(credentials)));
   await volumes.controller.change((_cluster, write) => {
     write.record(backupKeys.settings, { ...settings, secretVersion: version });
@@ -100,11 +110,12 @@ export async function setUp(request: SetupRequest, leader: BackupLeader, job: Jo
 
 async function checkHosts(
   repository: Repository,
-  isDirectory: boolean,
   leader: BackupLeader,
-  job: Job,
+  report: RunningReport,
+  signal: AbortSignal,
 ): Promise<void> {
-  const { cluster, signal } = leader.volumes;
+  const { cluster } = leader.volumes;
+  const isDirectory = locationOf(repository.settings.repository).type === "directory";
   const machines = [...cluster.table.machines.keys()].filter((id) => isLive(id, cluster));
   const probe = isDirectory ? `.argosy-${randomUUID()}` : null;
   const path = `${repository.settings.repository}/${probe}`;
@@ -112,18 +123,18 @@ async function checkHosts(
     for (let machine = machines.pop(); machine !== undefined; machine = machines.pop()) {
       const id = machine;
       if (!followsRecords(id, cluster)) {
-        job.notes.push(
+        report.notes.push(
           `${hostName(id, cluster)} was not checked, because it does not support volume commands`,
         );
         continue;
       }
-      const problem = await leader.jobs.attempt(() =>
+      const problem = await leader.attempt(() =>
         repository.onHost(id, { type: "check", probe }, { signal, progress: () => {} }),
       );
-      if (problem !== null) job.problems.push(problem);
+      if (problem !== null) report.problems.push(problem);
     }
   };
-  job.begin("checking the repository from every host");
+  report.begin("checking the repository from every host");
   if (probe)
     await writeFile(path, "").catch((error: unknown) => {
       throw conflict(`cannot write to the repository (${messageOf(error)}); check its mount`);

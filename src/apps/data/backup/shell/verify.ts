@@ -6,8 +6,8 @@ import { type Backup, backupOfImage } from "../core/snapshots.ts";
 import { statusOf } from "../core/status.ts";
 import { missingBackups, partToRead } from "../core/verification.ts";
 import type { Restic } from "../host/restic.ts";
-import type { Job } from "./jobs.ts";
 import type { BackupLeader } from "./leader.ts";
+import type { RunningReport } from "./report.ts";
 
 /** Records which of the last backups `list` lacks. It must not run beside a backup. */
 export async function findMissing(
@@ -36,7 +36,7 @@ export async function findDamage(
   restic: Restic,
   readsAll: boolean,
   leader: BackupLeader,
-  job: Job,
+  report: RunningReport,
 ): Promise<void> {
   const before = stateIn(leader.registry);
   let found: string | null = null;
@@ -48,9 +48,9 @@ export async function findDamage(
         ? { part: 1, parts: 1 }
         : partToRead(before.verifications, await restic.packCount());
     const what = parts === 1 ? "all data" : `part ${part} of ${parts} of the data`;
-    job.begin(`verifying ${what}`);
+    report.begin(`verifying ${what}`);
     await restic.check(`${part}/${parts}`);
-    job.notes.push(`Verified the repository's structure and ${what}`);
+    report.notes.push(`Verified the repository's structure and ${what}`);
   } catch (error) {
     found = damageIn(error);
     if (found === null) throw error;

@@ -15,6 +15,8 @@ const unreported: readonly OperationKind[] = [
   "deploy",
   "rollback",
   "backup",
+  "set-up-backups",
+  "verify",
   "import",
   "failover",
   "pool-move",

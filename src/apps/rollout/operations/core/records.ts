@@ -4,6 +4,10 @@ import { type RecordKey, recordIn } from "../../../../cluster/records/core/recor
 import type { Grant } from "../../../../host/routes/core/access.ts";
 import type { Registry } from "../../../../units/core/registry.ts";
 
+/** Those that concern the backup repository as a whole. */
+export const repositoryKinds = ["set-up-backups", "verify", "remove-backups"] as const;
+export const backupKinds = ["backup", "restore", ...repositoryKinds] as const;
+
 export const operationKinds = [
   "deploy",
   "rollback",
@@ -17,8 +21,7 @@ export const operationKinds = [
   "import",
   "promote",
   "remove-volume",
-  "backup",
-  "restore",
+  ...backupKinds,
   "failover",
   "handover",
   "return",
@@ -118,11 +121,18 @@ const nouns: Partial<Record<OperationKind, string>> = {
   revert: "restore",
   promote: "promotion",
   "pool-move": "move",
+  "set-up-backups": "setup",
+  verify: "verification",
+  "remove-backups": "cleanup",
 };
+
+export function operationNoun(kind: OperationKind): string {
+  return nouns[kind] ?? kind;
+}
 
 /** Such as `the removal of shop`. */
 export function operationTitle({ kind, subject }: Pick<Operation, "kind" | "subject">): string {
-  return `the ${nouns[kind] ?? kind} of ${subject}`;
+  return `the ${operationNoun(kind)} of ${subject}`;
 }
 
 /** Why a new leader must not continue the operation; null if it may. */

@@ -145,6 +145,56 @@ test("setup", options, async (t) => {
   t.same((await second.done(other.setUp({ ...setup, adopt: true }))).problems, []);
 });
 
+test(
+  "a verification goes on under the next leader, and a setup fails without its credentials",
+  options,
+  async (t) => {
+    const { world, lead, done, setup, hooks, started, reach } = await clusterOf(
+      t,
+      await initializedRestic(t),
+    );
+    await world.deploy(spec("db", "good", { volumes: [mount("a")] }));
+    const backups = lead();
+    await done(backups.setUp(setup));
+    hooks.beforeResult = (_call, signal) => once(signal, "abort");
+    await started(backups.backUp("db/a"));
+    // Neither can finish before the leader changes, because a backup holds the repository.
+    const verification = await started(backups.verify(true, "alice"));
+    const second = await started(backups.setUp({ ...setup, keep: { daily: 1 } }));
+    await world.replaceLeader();
+    hooks.beforeResult = async () => {};
+    const next = lead();
+    await reach(
+      "both have ended",
+      () => world.controller().operations.active("verify", "set-up-backups").length === 0,
+    );
+    t.match(await next.job(verification.id), { problems: [], notes: [/Verified .* all data/] });
+    t.match(world.controller().operations.find(verification.operation), {
+      state: "succeeded",
+      user: "alice",
+    });
+    t.match(await next.job(second.id), { problems: [/the leader changed/] });
+    t.not((await next.status()).keep.daily, 1, "the settings are as they were");
+  },
+);
+
+test("a deletion of backups can be cancelled while it waits", options, async (t) => {
+  const { world, lead, done, setup, hooks, started, reach } = await clusterOf(t, await initializedRestic(t));
+  await world.deploy(spec("db", "good", { volumes: [mount("a")] }));
+  const backups = lead();
+  await done(backups.setUp(setup));
+  const release = Promise.withResolvers();
+  hooks.beforeResult = () => release.promise;
+  const backup = await started(backups.backUp("db/a"));
+  const removal = await started(backups.remove("old", []));
+  t.match(await backups.job(removal.id), { isDone: false, step: "waiting for another backup" });
+  await started(world.controller().operations.cancel(removal.operation));
+  await reach("it has ended", async () => (await backups.job(removal.id)).isDone);
+  t.same((await backups.job(removal.id)).problems, ["the cleanup was cancelled"]);
+  release.resolve();
+  t.same((await done(backup)).problems, []);
+});
+
 test("runs and restores", options, async (t) => {
   const { world, lead, done, setup, hooks, restic, env, access } = await clusterOf(
     t,
