@@ -13,17 +13,21 @@ export interface Proof {
 /** One row of the page. */
 export interface Row {
   readonly name: string;
-  readonly what: string;
   readonly judge: string;
   /** The seed that detects the mutant. */
   readonly seeds: string;
-  readonly seedsMax: string;
+}
+
+/** A row, with the fields that the page leaves to the mutant's definition. They are undefined if the mutant is gone. */
+export interface DescribedRow extends Row {
+  readonly what: string | undefined;
+  readonly seedsMax: string | undefined;
 }
 
 const page = new URL("../../docs/internals/mutants.md", import.meta.url);
 const begin = "<!-- mutants: begin, written by npm run mutants -- --write -->";
 const end = "<!-- mutants: end -->";
-const head = ["| Mutant | Injected bug | Checker | Seeds | Limit |", "|---|---|---|--:|--:|"];
+const head = ["| Mutant | Checker | Seed |", "|---|---|--:|"];
 
 /** Replaces the rows of these mutants; those of others stay, and none that is gone does. */
 export function writeTable(proofs: readonly Proof[]): void {
@@ -37,7 +41,7 @@ export function writeTable(proofs: readonly Proof[]): void {
 }
 
 /** The rows on the page. Throws if the marks are not there. */
-export function readTable(): Row[] {
+export function readTable(): DescribedRow[] {
   const text = readFileSync(page, "utf8");
   const [before, after] = [text.indexOf(begin), text.indexOf(end)];
   if (before === -1 || after < before)
@@ -46,32 +50,21 @@ export function readTable(): Row[] {
   return lines.filter((line) => line.startsWith("| `")).map(parse);
 }
 
-function parse(line: string): Row {
-  const [name, what, judge, seeds, seedsMax] = line
+function parse(line: string): DescribedRow {
+  const [quoted, judge, seeds] = line
     .slice(1, -1)
     .split(" | ")
     .map((cell) => cell.trim());
-  return {
-    name: name!.replaceAll("`", ""),
-    what: what!,
-    judge: judge!,
-    seeds: seeds!,
-    seedsMax: seedsMax!,
-  };
+  const name = quoted!.replaceAll("`", "");
+  const mutant = mutants.find((one) => one.name === name);
+  return { name, judge: judge!, seeds: seeds!, what: mutant?.what, seedsMax: mutant?.seedsMax.toString() };
 }
 
-function lineOf({ name, what, judge, seeds, seedsMax }: Row): string {
-  return `| \`${name}\` | ${what} | ${judge} | ${seeds} | ${seedsMax} |`;
+function lineOf({ name, judge, seeds }: Row): string {
+  return `| \`${name}\` | ${judge} | ${seeds} |`;
 }
 
-function rowOf({ mutant, verdict }: Proof): Row {
-  const { name, what, judge } = mutant;
-  const caught = verdict.type === "caught" ? verdict : null;
-  return {
-    name,
-    what,
-    judge,
-    seeds: String(caught?.seed ?? `**not caught (${verdict.type})**`),
-    seedsMax: String(mutant.seedsMax),
-  };
+function rowOf({ mutant: { name, judge }, verdict }: Proof): Row {
+  const seeds = verdict.type === "caught" ? String(verdict.seed) : `**not caught (${verdict.type})**`;
+  return { name, judge, seeds };
 }
