@@ -2,7 +2,7 @@
 import { crc32 } from "node:zlib";
 import type { FastifyReply, FastifyRequest } from "fastify";
 import { AgentApiError, replyWithError } from "../argosy-errors.ts";
-import { list, object, optional, pageQuery, type Schema, text } from "./schema.ts";
+import { type Json, list, object, optional, pageQuery, type Schema, text } from "./schema.ts";
 import { loadValidator } from "./validation.ts";
 
 interface PageQuery {
@@ -26,8 +26,8 @@ export function pageOf<const Field extends string, Item>(
   keyOf: (item: Item) => string,
 ): { query: typeof pageQuery; response: Schema<Page<Field, Item>>; paging: Paging } {
   const nextCursor = optional(text("a18ce788d2Vi", "Absent on the last page"));
-  const { json } = object({ [field]: list(item), nextCursor });
-  return { query: pageQuery, response: { json }, paging: { field, keyOf } };
+  const response: Json = object({ [field]: list(item), nextCursor });
+  return { query: pageQuery, response, paging: { field, keyOf } };
 }
 
 type Page<Field extends string, Item> = { readonly [F in Field]: readonly Item[] } & {

@@ -1,16 +1,16 @@
-/** Builds JSON Schemas, each with the TypeScript type of its values. */
+/** The schemas of routes. TypeBox builds them; these functions add an example to each value, and the type that the schema must accept. */
 
+import * as Type from "typebox";
 import type { Roles } from "../core/access.ts";
 
 export interface Json {
   readonly [keyword: string]: unknown;
+  readonly description?: string | undefined;
   readonly properties?: Readonly<Record<string, Json>>;
 }
 
-/** A schema that accepts every value of type T. */
-export interface Schema<T = never> {
-  readonly json: Json;
-  readonly isOptional?: true;
+/** A schema that accepts every value of type T. Add keywords with `where`, because a spread loses `optional`. */
+export interface Schema<T = never> extends Json {
   /** Never set. It makes a schema that is narrower than its type a compile error. */
   readonly accepts?: (value: T) => void;
 }
@@ -23,45 +23,59 @@ export type Shape<P> = {
   readonly [K in keyof P as undefined extends TypeOf<P[K]> ? K : never]?: TypeOf<P[K]>;
 };
 
-function scalar<T>(type: string, example: T, description: string | undefined): Schema<T> {
-  return { json: { type, description, examples: [example] } };
+/** TypeBox derives a type from a schema. Here the type is given, and is usually that of a view or a request. */
+function typed<T>(schema: Type.TSchema): Schema<T> {
+  return schema as Schema<T>;
 }
 
-export const text = (example: string, description?: string) => scalar("string", example, description);
-export const integer = (example: number, description?: string) => scalar("integer", example, description);
-export const number = (example: number, description?: string) => scalar("number", example, description);
-export const flag = (example: boolean, description?: string) => scalar("boolean", example, description);
+function described(description: string | undefined): Type.TSchemaOptions {
+  return description === undefined ? {} : { description };
+}
+
+function scalar<T>(build: (options: Type.TSchemaOptions) => Type.TSchema) {
+  return (example: T, description?: string): Schema<T> =>
+    typed(build({ ...described(description), examples: [example] }));
+}
+
+export const text = scalar<string>(Type.String);
+export const integer = scalar<number>(Type.Integer);
+export const number = scalar<number>(Type.Number);
+export const flag = scalar<boolean>(Type.Boolean);
 
 export const time = number(1_790_000_000_000, "Milliseconds since 1970");
 export const machineId = text("5f2c0e8a7b1d4c39a6e4d0b8c1f37a92", "Machine ID");
 
 export function choice<const Word extends string | boolean>(...words: Word[]): Schema<Word> {
-  return { json: { type: typeof words[0], enum: words, examples: [words[0]] } };
+  return { type: typeof words[0], enum: words, examples: [words[0]] };
 }
 
 export function list<T>(item: Schema<T>, description?: string): Schema<readonly T[]> {
-  return { json: { type: "array", description, items: item.json } };
+  return typed(Type.Array(item, described(description)));
 }
 
 export function dictionary<T>(value: Schema<T>): Schema<Readonly<Record<string, T>>> {
-  return { json: { type: "object", additionalProperties: value.json } };
+  return { type: "object", additionalProperties: value };
 }
 
 export function either<const All extends readonly Schema[]>(...all: All): Schema<TypeOf<All[number]>> {
-  return { json: { anyOf: all.map(({ json }) => json) } };
+  return typed(Type.Union([...all]));
 }
 
-export function nullable<T>({ json }: Schema<T>): Schema<T | null> {
-  return { json: { description: json.description, anyOf: [json, { type: "null" }] } };
+export function nullable<T>(schema: Schema<T>): Schema<T | null> {
+  return typed(Type.Union([schema, Type.Null()], described(schema.description)));
 }
 
-export function optional<T>({ json }: Schema<T>): Schema<T | undefined> {
-  return { json, isOptional: true };
+export function optional<T>(schema: Schema<T>): Schema<T | undefined> {
+  return typed(Type.Optional(schema));
+}
+
+export function isOptional(schema: Schema): boolean {
+  return Type.IsOptional(schema);
 }
 
 /** Adds keywords. `x-error` is the message for a request field that is missing or does not match. */
 export function where<T>(schema: Schema<T>, keywords: Json): Schema<T> {
-  return { ...schema, json: { ...schema.json, ...keywords } };
+  return typed(Type.With(schema, keywords));
 }
 
 /** A request field that the validator skips, because the handler's error says more than a schema can. The handler must not trust its type. */
@@ -71,22 +85,14 @@ export function checkedByHandler<T>(schema: Schema<T>): Schema<T> {
 
 /** `title` makes it a named component of the document. */
 export function object<P extends Properties>(properties: P, title?: string): Schema<Shape<P>> {
-  const entries = Object.entries(properties);
-  return {
-    json: {
-      title,
-      type: "object",
-      properties: Object.fromEntries(entries.map(([name, { json }]) => [name, json])),
-      required: entries.filter(([, { isOptional }]) => !isOptional).map(([name]) => name),
-    },
-  };
+  return typed(Type.Object<Properties>(properties, title ? { title } : {}));
 }
 
 export type PropertiesOf<T> = { readonly [K in keyof Required<T>]: Schema<T[K]> };
 
 /** A named object with exactly the fields of T. */
 export function view<T>(title: string, properties: PropertiesOf<T>): Schema<T> {
-  return { json: object(properties as Properties, title).json };
+  return typed(object(properties as Properties, title));
 }
 
 export interface Operation {
@@ -142,7 +148,7 @@ export const apiError = object(
 
 /** For a body that only agents send or read, which the document does not describe. */
 export function undescribed<T>(): Schema<T> {
-  return { json: {} };
+  return {};
 }
 
 export const pageSizeMax = 1000;

@@ -9,8 +9,8 @@ export type RequestCheck = (request: { readonly query: unknown; readonly body: u
 const ajv = new Ajv({ strict: false, meta: false, validateSchema: false });
 
 export function compile({ query, body }: Pick<Operation, "query" | "body">): RequestCheck {
-  const checkQuery = query && compileObject(object(query).json, "parameter");
-  const checkBody = body && compileObject(body.json, "request field");
+  const checkQuery = query && compileObject(object(query), "parameter");
+  const checkBody = body && compileObject(body, "request field");
   return (request) =>
     checkQuery?.(withTypes(request.query as object, query!)) ?? checkBody?.(request.body ?? {}) ?? null;
 }
@@ -23,7 +23,7 @@ function compileObject(schema: Json, noun: string): (value: unknown) => string |
   const validate = ajv.compile({
     ...schema,
     properties: Object.fromEntries(fields.map(([name, field]) => [name, skipped.includes(name) || field])),
-    required: (schema.required as string[]).filter((name) => !skipped.includes(name)),
+    required: ((schema.required ?? []) as string[]).filter((name) => !skipped.includes(name)),
   });
   return (value) => (validate(value) ? null : messageOf(validate.errors![0]!, schema, noun));
 }
@@ -42,7 +42,7 @@ function messageOf({ instancePath, params }: ErrorObject, { properties = {} }: J
 /** Ajv's own coercion would also accept "1e3" and "0x10". */
 function withTypes(query: object, schemas: Properties): object {
   const entries = Object.entries(query).map(([name, value]) => {
-    const type = Object.hasOwn(schemas, name) && schemas[name]!.json.type;
+    const type = Object.hasOwn(schemas, name) && schemas[name]!.type;
     if (type === "boolean" && (value === "true" || value === "false")) return [name, value === "true"];
     return [name, type === "integer" && /^\d{1,15}$/.test(String(value)) ? Number(value) : value];
   });

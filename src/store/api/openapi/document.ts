@@ -4,6 +4,7 @@ import type { Role, Roles } from "../../../host/routes/core/access.ts";
 import type { RouteGroup, Tag } from "../../../host/routes/route.ts";
 import {
   apiError,
+  isOptional,
   type Json,
   type Operation,
   type Section,
@@ -124,12 +125,12 @@ function describe(operation: Operation, path: string, section: Section): object 
     required: true,
     schema: { type: "string" },
   }));
-  const inQuery = Object.entries(query).map(([name, { json, isOptional }]) => ({
+  const inQuery = Object.entries(query).map(([name, schema]) => ({
     name,
     in: "query",
-    required: !isOptional,
-    description: json.description,
-    schema: json,
+    required: !isOptional(schema),
+    description: schema.description,
+    schema,
   }));
   const link = {
     description: 'The next page, as `rel="next"`. Absent on the last page.',
@@ -140,7 +141,7 @@ function describe(operation: Operation, path: string, section: Section): object 
     {
       description: STATUS_CODES[status],
       headers: query.cursor && { Link: link },
-      content: schema ? content(schema.json, operation.responseType) : undefined,
+      content: schema ? content(schema, operation.responseType) : undefined,
     },
   ]);
   const access = { 401: "Credentials are missing or wrong", 403: "The caller lacks permission" };
@@ -151,12 +152,11 @@ function describe(operation: Operation, path: string, section: Section): object 
     default:
       "Another error. Status 503 means that there is no leader or the store is unavailable; try again.",
   }).map(([status, meaning]) => {
-    const type = section.error.json.type === "string" ? "text/plain" : "application/json";
+    const type = section.error.type === "string" ? "text/plain" : "application/json";
     // The guard of a secured cluster rejects requests in one form, whatever the API.
     const isAccess = status in access && section.error !== apiError;
-    const schema =
-      isAccess && type !== "text/plain" ? { anyOf: [section.error.json, apiError.json] } : section.error.json;
-    const guard = isAccess && { "application/json": { schema: apiError.json } };
+    const schema = isAccess && type !== "text/plain" ? { anyOf: [section.error, apiError] } : section.error;
+    const guard = isAccess && { "application/json": { schema: apiError } };
     return [status, { description: meaning, content: { ...guard, [type]: { schema } } }];
   });
   return {
@@ -167,11 +167,15 @@ function describe(operation: Operation, path: string, section: Section): object 
     security: operation.anonymous && [],
     parameters: [...inPath, ...inQuery],
     requestBody: body && {
-      required: (body.json.required as string[] | undefined)?.length !== 0,
-      content: content(body.json, operation.bodyType),
+      required: !acceptsEmptyObject(body),
+      content: content(body, operation.bodyType),
     },
     responses: Object.fromEntries([...successes, ...failures]),
   };
+}
+
+function acceptsEmptyObject({ properties, required = [] }: Json): boolean {
+  return properties !== undefined && (required as string[]).length === 0;
 }
 
 function content(schema: Json, type = "application/json"): object {

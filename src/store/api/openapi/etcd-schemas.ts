@@ -89,14 +89,14 @@ export function gatewaySection(rolesOf: (rpc: string) => Roles): Section {
       return examples ? [[key, examples[0]]] : [];
     });
     const example = requestExamples[name] ?? Object.fromEntries(fields);
-    const result = { json: { ...reference(response, `${name}Response`), examples: [{ header }] } };
+    const result = { ...reference(response, `${name}Response`), examples: [{ header }] };
     const isStream = streaming.test(rpc);
     const operation = {
       summary: `Call ${rpc.slice(1)}`,
       ...(isStream && { description: "The response is a stream with one JSON object per line." }),
       route: "/v3/*",
       roles: rolesOf(rpc),
-      body: { json: { ...reference(request, `${name}Request`), examples: [example] } },
+      body: { ...reference(request, `${name}Request`), examples: [example] },
       responses: { 200: isStream ? object({ result }) : result },
     };
     return [`POST /v3${path}`, operation];
@@ -107,7 +107,7 @@ export function gatewaySection(rolesOf: (rpc: string) => Roles): Section {
     description:
       "etcd's JSON gateway, also served under /v3beta and /v3alpha. Responses omit fields with zero values.",
     error: object(
-      { error: message, message, code: integer(3, "gRPC status"), details: list({ json: {} }) },
+      { error: message, message, code: integer(3, "gRPC status"), details: list({}) },
       "GatewayError",
     ),
     operations: Object.fromEntries(operations),
@@ -116,9 +116,7 @@ export function gatewaySection(rolesOf: (rpc: string) => Roles): Section {
 }
 
 const open = (schema: Schema): Schema => where(schema, { additionalProperties: true });
-const node: Schema = {
-  json: { $ref: "#/components/schemas/V2Node", examples: [{ key: "/foo", value: "bar" }] },
-};
+const node: Schema = { $ref: "#/components/schemas/V2Node", examples: [{ key: "/foo", value: "bar" }] };
 const nodeFields = object({
   key: optional(text("/foo")),
   value: optional(text("bar")),
@@ -190,7 +188,7 @@ export const v2Section: Section = {
       "V2Error",
     ),
   ),
-  components: { V2Node: nodeFields.json },
+  components: { V2Node: nodeFields },
   operations: {
     "GET /v2/keys": { summary: "List the root directory", ...read },
     "GET /v2/keys/*": { summary: "Read or watch a key or directory", ...read, errors: missing },
@@ -263,7 +261,7 @@ export const v2Section: Section = {
       responses: {
         200: object({
           leader: text("8e9e05c52164694d"),
-          followers: dictionary({ json: { type: "object" } }),
+          followers: dictionary({ type: "object" }),
         }),
       },
       errors: { 403: "This member is not the leader" },

@@ -213,7 +213,7 @@ export const projectRoutes = {
       body: closed(
         {
           failure: choice("files", "build", "refused"),
-          release: checkedByHandler(optional<ReleaseOrigin>({ json: releaseOriginSchema })),
+          release: checkedByHandler(optional<ReleaseOrigin>(releaseOriginSchema)),
         },
         { failure: "build" },
       ),

@@ -97,7 +97,7 @@ export const serviceRoutes = {
           digests: where(optional(dictionary(text(`sha256:${"0".repeat(64)}`))), {
             description: "By image. The deploy fails if the name has another digest by now.",
           }),
-          application: checkedByHandler(optional<Application>({ json: applicationSchema })),
+          application: checkedByHandler(optional<Application>(applicationSchema)),
         },
         { services: [{ name: "web", replicas: 3, container: { image: "docker.io/library/nginx:1.27" } }] },
       ),

@@ -44,8 +44,8 @@ export function closed<P extends Properties>(properties: P, example: object): Sc
   return where(object(properties), { additionalProperties: false, examples: [example] });
 }
 
-const spec: Schema<ServiceSpec> = { json: storedSpecSchema };
-export const specInput: Schema<ServiceSpec> = { json: requestSpecSchema };
+const spec: Schema<ServiceSpec> = storedSpecSchema;
+export const specInput: Schema<ServiceSpec> = requestSpecSchema;
 
 const summary: PropertiesOf<views.ServiceSummary> = {
   name,

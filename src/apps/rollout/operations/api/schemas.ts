@@ -56,8 +56,6 @@ export const operationSummary = view<OperationSummary>("OperationSummary", summa
 export const operation = view<OperationView>("Operation", {
   ...summary,
   log: list(text("web.shop: stopped"), "One line for each finished step"),
-  result: {
-    json: { type: "object", additionalProperties: true, description: "Depends on the kind", examples: [{}] },
-  },
+  result: { type: "object", additionalProperties: true, description: "Depends on the kind", examples: [{}] },
   cursor,
 });

@@ -46,9 +46,10 @@ const route = routesWith<IngressRoutesModules, IngressOperations>();
 const bodyLimit = 128 * 1024;
 const reading = { roles: viewers, permission: readsUnits };
 
-const settings: Schema<IngressSettings> = { json: { title: "IngressSettings", ...ingressSettingsSchema } };
+const settings: Schema<IngressSettings> = { title: "IngressSettings", ...ingressSettingsSchema };
 const changes: Schema<object> = {
-  json: { type: "object", description: "Fields of IngressSettings. Null restores a default." },
+  type: "object",
+  description: "Fields of IngressSettings. Null restores a default.",
 };
 const problem = nullable(text("no replica is healthy"));
 
@@ -58,7 +59,7 @@ const routeList = view<RouteList>("RouteList", {
       id: text("shop.example.com/api"),
       url: text("https://shop.example.com/api"),
       service: text("web"),
-      route: { json: routeField.definition.schema("stored") } as Schema<Route>,
+      route: routeField.definition.schema("stored") as Schema<Route>,
       state: choice(...routeStates),
       problem,
       healthyReplicas: integer(3),
