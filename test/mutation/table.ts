@@ -18,12 +18,6 @@ export interface Row {
   readonly seeds: string;
 }
 
-/** A row, with the fields that the page leaves to the mutant's definition. They are undefined if the mutant is gone. */
-export interface DescribedRow extends Row {
-  readonly what: string | undefined;
-  readonly seedsMax: string | undefined;
-}
-
 const page = new URL("../../docs/internals/mutants.md", import.meta.url);
 const begin = "<!-- mutants: begin, written by npm run mutants -- --write -->";
 const end = "<!-- mutants: end -->";
@@ -41,7 +35,7 @@ export function writeTable(proofs: readonly Proof[]): void {
 }
 
 /** The rows on the page. Throws if the marks are not there. */
-export function readTable(): DescribedRow[] {
+export function readTable(): Row[] {
   const text = readFileSync(page, "utf8");
   const [before, after] = [text.indexOf(begin), text.indexOf(end)];
   if (before === -1 || after < before)
@@ -50,14 +44,12 @@ export function readTable(): DescribedRow[] {
   return lines.filter((line) => line.startsWith("| `")).map(parse);
 }
 
-function parse(line: string): DescribedRow {
+function parse(line: string): Row {
   const [quoted, judge, seeds] = line
     .slice(1, -1)
     .split(" | ")
     .map((cell) => cell.trim());
-  const name = quoted!.replaceAll("`", "");
-  const mutant = mutants.find((one) => one.name === name);
-  return { name, judge: judge!, seeds: seeds!, what: mutant?.what, seedsMax: mutant?.seedsMax.toString() };
+  return { name: quoted!.replaceAll("`", ""), judge: judge!, seeds: seeds! };
 }
 
 function lineOf({ name, judge, seeds }: Row): string {

@@ -26,9 +26,9 @@ test("a mutant that no longer fits says so", async (t) => {
 
 test("docs/internals/mutants.md shows every mutant, each caught within its stated number of seeds", async (t) => {
   const rows = new Map(readTable().map((row) => [row.name, row]));
-  for (const { name, what, judge, seedsMax } of mutants) {
+  for (const { name, judge, seedsMax } of mutants) {
     const row = rows.get(name);
-    t.match(row, { what, judge, seedsMax: String(seedsMax) }, name);
+    t.equal(row?.judge, judge, name);
     t.ok(Number(row?.seeds) <= seedsMax, `${name}: ${row?.seeds} seeds, ${seedsMax} stated`);
   }
   t.equal(rows.size, mutants.length, "and no other");

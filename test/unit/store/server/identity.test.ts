@@ -2,7 +2,7 @@ import { test } from "tap";
 import { clusterIdentity, memberIdOf } from "../../../../src/store/server/identity.ts";
 
 test("ids are those that etcd computes", async (t) => {
-  // etcd's own defaults: one member, http://localhost:2380, token etcd-cluster (the example of etcd.md 12.2).
+  // etcd's own defaults: one member, http://localhost:2380, token etcd-cluster.
   const identity = clusterIdentity(
     "default",
     [{ name: "default", peerUrls: ["http://localhost:2380"] }],
