@@ -2,8 +2,8 @@
 
 import type { Clock, Logger } from "../base/ports.ts";
 import { MemoryGuard } from "../host/memory-guard.ts";
-import type { MetricRegistry } from "../store/api/ops/metric-registry.ts";
-import { samples } from "../store/api/ops/metric-text.ts";
+import type { MetricRegistry } from "../host/metrics/metric-registry.ts";
+import { samples } from "../host/metrics/metric-text.ts";
 import { grpcReceiveBytesMax } from "../store/api/transport/direct-grpc-server.ts";
 import { type AgentConfig, receiveLimit } from "./config/config.ts";
 

@@ -2,12 +2,12 @@
 
 import type { Clock } from "../base/ports.ts";
 import type { Scope } from "../base/scope.ts";
+import type { Histogram } from "../host/metrics/histogram.ts";
+import { MetricRegistry } from "../host/metrics/metric-registry.ts";
 import { networkMetrics, type OverlayFacts } from "../network/api/network-metrics.ts";
 import { tunnelMetrics } from "../network/api/tunnel-metrics.ts";
 import type { OpenNetwork } from "../network/shell/open.ts";
 import { type HealthObserver, healthMetrics } from "../store/api/ops/health-metrics.ts";
-import type { Histogram } from "../store/api/ops/histogram.ts";
-import { MetricRegistry } from "../store/api/ops/metric-registry.ts";
 import { processMetrics } from "../store/api/ops/process-metrics.ts";
 import { type ServerMeters, serverMeters } from "../store/server/maintenance/server-meters.ts";
 import type { Server } from "../store/server/server-types.ts";

@@ -1,8 +1,8 @@
 /** The metrics that are read from a server at each scrape (etcd.md section 16). Each read must be cheap. */
 
 import { hex } from "../base/ids.ts";
-import type { Labels } from "../store/api/ops/histogram.ts";
-import type { MetricRegistry } from "../store/api/ops/metric-registry.ts";
+import type { Labels } from "../host/metrics/histogram.ts";
+import type { MetricRegistry } from "../host/metrics/metric-registry.ts";
 import type { PeerTrafficNow } from "../store/peer/traffic.ts";
 import type { ServerMeters } from "../store/server/maintenance/server-meters.ts";
 import type { Server } from "../store/server/server-types.ts";

@@ -17,7 +17,7 @@ import { Collector } from "../../src/apps/monitoring/usage/shell/collector.ts";
 import { silent } from "../../src/base/ports.ts";
 import { Scope } from "../../src/base/scope.ts";
 import { systemClock as clock } from "../../src/host/clock.ts";
-import { directoryOf } from "../../src/units/supervisor/host/control-group-tree.ts";
+import { directoryOf } from "../../src/host/processes/control-group-tree.ts";
 import { until } from "../support/until.ts";
 
 const [count, seconds] = [Number(process.argv[3] ?? 200), Number(process.argv[4] ?? 60)];

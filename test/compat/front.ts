@@ -1,10 +1,10 @@
 /** Our whole client port (gRPC and HTTP on one listener) over any KvClient, on a free loopback port. */
 import fastify from "fastify";
 import { silent } from "../../src/base/ports.ts";
+import { MetricRegistry } from "../../src/host/metrics/metric-registry.ts";
 import { ClientListener } from "../../src/store/api/listener.ts";
 import { grpcMetrics } from "../../src/store/api/ops/grpc-metrics.ts";
 import { healthMetrics } from "../../src/store/api/ops/health-metrics.ts";
-import { MetricRegistry } from "../../src/store/api/ops/metric-registry.ts";
 import { opsPlugin } from "../../src/store/api/ops/plugin.ts";
 import { processMetrics } from "../../src/store/api/ops/process-metrics.ts";
 import { DirectGrpcServer } from "../../src/store/api/transport/direct-grpc-server.ts";

@@ -19,7 +19,7 @@ import { finish } from "../../src/base/steps.ts";
 import { loadAllCommands } from "../../src/cli/agent-commands.ts";
 import { problemLines } from "../../src/cli/status/problems.ts";
 import { sharedProblems } from "../../src/cluster/status/shared-problems.ts";
-import { MetricRegistry } from "../../src/store/api/ops/metric-registry.ts";
+import { MetricRegistry } from "../../src/host/metrics/metric-registry.ts";
 import { hostProblemKinds } from "../../src/units/core/host-checks.ts";
 import { put } from "../../src/units/core/registry-writes.ts";
 import { UnitStore } from "../../src/units/shell/unit-store.ts";

@@ -1,8 +1,8 @@
 /** The expiry times of an agent's certificates. The files are read at each scrape, because they are replaced while it runs. */
 
+import type { MetricRegistry } from "../../host/metrics/metric-registry.ts";
+import type { Sample } from "../../host/metrics/metric-text.ts";
 import { type CertificateFile, readValidity, type Validity } from "../../host/tls/validity.ts";
-import type { MetricRegistry } from "../../store/api/ops/metric-registry.ts";
-import type { Sample } from "../../store/api/ops/metric-text.ts";
 
 export function certificateMetrics(registry: MetricRegistry, files: readonly CertificateFile[]): void {
   let samples: Sample[] = [];

@@ -2,9 +2,9 @@
  * The overlay in numbers. Peers are pinged when somebody asks for the metrics, and not otherwise; what is shown is the round before. In a large
  * cluster each host would have a series for each other one, so only so many are named, those that do not answer first.
  */
-import { exponentialBounds, type Histogram } from "../../store/api/ops/histogram.ts";
-import type { MetricRegistry } from "../../store/api/ops/metric-registry.ts";
-import { type Sample, samples } from "../../store/api/ops/metric-text.ts";
+import { exponentialBounds, type Histogram } from "../../host/metrics/histogram.ts";
+import type { MetricRegistry } from "../../host/metrics/metric-registry.ts";
+import { type Sample, samples } from "../../host/metrics/metric-text.ts";
 
 /** What the last round found out about a peer. */
 export interface PeerPulse {

@@ -1,7 +1,7 @@
 /** What the tunnels of the network's udp backend carry. There are none with another backend, whose packets only the kernel sees. */
 
-import type { MetricRegistry } from "../../store/api/ops/metric-registry.ts";
-import { type Sample, samples } from "../../store/api/ops/metric-text.ts";
+import type { MetricRegistry } from "../../host/metrics/metric-registry.ts";
+import { type Sample, samples } from "../../host/metrics/metric-text.ts";
 import { type TunnelStatistics, tunnelCounter } from "../core/udp-tunnel/counters.ts";
 
 type Counter = keyof TunnelStatistics;

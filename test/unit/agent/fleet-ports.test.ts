@@ -14,8 +14,8 @@ import { openFleetPorts } from "../../../src/agent/fleet-ports.ts";
 import { silent } from "../../../src/base/ports.ts";
 import { activatedSockets } from "../../../src/host/activation.ts";
 import { systemClock } from "../../../src/host/clock.ts";
+import { MetricRegistry } from "../../../src/host/metrics/metric-registry.ts";
 import { Access } from "../../../src/store/api/gateway/access.ts";
-import { MetricRegistry } from "../../../src/store/api/ops/metric-registry.ts";
 import { fleetApi } from "../../../src/units/api/plugin.ts";
 import { freePorts } from "../../support/ports.ts";
 

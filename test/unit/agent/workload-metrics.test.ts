@@ -2,7 +2,7 @@
 import { test } from "tap";
 import { workloadMetrics } from "../../../src/apps/rollout/controller/metrics.ts";
 import { systemClock as clock } from "../../../src/host/clock.ts";
-import { MetricRegistry } from "../../../src/store/api/ops/metric-registry.ts";
+import { MetricRegistry } from "../../../src/host/metrics/metric-registry.ts";
 import { phaseOf } from "../../../src/units/core/census.ts";
 import { UnitStore } from "../../../src/units/shell/unit-store.ts";
 import { servicesWorld, spec } from "../../support/services-world.ts";

@@ -1,7 +1,7 @@
 /** The metrics of backups (docs/reference/metrics.md). */
 
-import type { MetricRegistry } from "../../../store/api/ops/metric-registry.ts";
-import { optional, type Sample } from "../../../store/api/ops/metric-text.ts";
+import type { MetricRegistry } from "../../../host/metrics/metric-registry.ts";
+import { optional, type Sample } from "../../../host/metrics/metric-text.ts";
 import type { BackupStatus } from "./core/views.ts";
 
 const volumesMax = 100;

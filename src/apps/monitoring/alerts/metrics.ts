@@ -1,5 +1,5 @@
 /** The cluster's problems as metrics (docs/reference/metrics.md). */
-import type { MetricRegistry } from "../../../store/api/ops/metric-registry.ts";
+import type { MetricRegistry } from "../../../host/metrics/metric-registry.ts";
 import { type ClusterProblem, problemKinds } from "./core/views.ts";
 
 const namedMax = 100;

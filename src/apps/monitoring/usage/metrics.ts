@@ -1,5 +1,5 @@
 /** The metrics of this host's usage (docs/reference/metrics.md). */
-import type { MetricRegistry } from "../../../store/api/ops/metric-registry.ts";
+import type { MetricRegistry } from "../../../host/metrics/metric-registry.ts";
 import type { Counters, Sample } from "./core/samples.ts";
 import type { Limits } from "./core/views.ts";
 

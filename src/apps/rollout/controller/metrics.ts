@@ -2,9 +2,9 @@
 
 import type { Clock } from "../../../base/ports.ts";
 import { runSliced } from "../../../base/time-slice.ts";
-import type { MetricRegistry } from "../../../store/api/ops/metric-registry.ts";
-import type { Sample } from "../../../store/api/ops/metric-text.ts";
-import { optional, samples } from "../../../store/api/ops/metric-text.ts";
+import type { MetricRegistry } from "../../../host/metrics/metric-registry.ts";
+import type { Sample } from "../../../host/metrics/metric-text.ts";
+import { optional, samples } from "../../../host/metrics/metric-text.ts";
 import { takeUnitCensus, type UnitCensus } from "../../../units/core/census.ts";
 import type { Cluster } from "./core/observe.ts";
 import { type ServiceCensus, takeServiceCensus } from "./core/views/census.ts";

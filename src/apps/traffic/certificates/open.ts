@@ -1,7 +1,7 @@
 /** Connects the certificates of the ingress to the rest of the agent. Their code is loaded only once a route or a request needs it. */
 
+import type { MetricRegistry } from "../../../host/metrics/metric-registry.ts";
 import { serveRoutes } from "../../../host/routes/serve-routes.ts";
-import type { MetricRegistry } from "../../../store/api/ops/metric-registry.ts";
 import type { AppsContext } from "../../replicas/runtime/open.ts";
 import type { Secrets } from "../../replicas/secrets/shell/store.ts";
 import { certificateRoutes } from "./api/routes.ts";

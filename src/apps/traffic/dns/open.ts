@@ -1,7 +1,7 @@
 /** Opens this host's DNS server. */
 
-import type { MetricRegistry } from "../../../store/api/ops/metric-registry.ts";
-import { optional, samples } from "../../../store/api/ops/metric-text.ts";
+import type { MetricRegistry } from "../../../host/metrics/metric-registry.ts";
+import { optional, samples } from "../../../host/metrics/metric-text.ts";
 import type { AppsContext } from "../../replicas/runtime/open.ts";
 import { DnsOfAgent, type DnsSources } from "./shell/open.ts";
 

@@ -1,8 +1,8 @@
 /** The metrics of routes (docs/reference/metrics.md). */
 
-import { exponentialBounds } from "../../../store/api/ops/histogram.ts";
-import type { MetricRegistry } from "../../../store/api/ops/metric-registry.ts";
-import { optional, type Sample } from "../../../store/api/ops/metric-text.ts";
+import { exponentialBounds } from "../../../host/metrics/histogram.ts";
+import type { MetricRegistry } from "../../../host/metrics/metric-registry.ts";
+import { optional, type Sample } from "../../../host/metrics/metric-text.ts";
 import type { GateOutcome } from "./core/gate.ts";
 import type { RouteCounts } from "./core/state.ts";
 import type { HostStatus } from "./core/views.ts";

@@ -1,10 +1,10 @@
 /** All probes of this host behind one door: sockets are opened when first needed and shared. */
 import type { Clock, Random } from "../../../base/ports.ts";
+import { type TcpOutcome, tcpConnect } from "../../../host/tcp-connect.ts";
 import { type AddressText, type Family, familyOf } from "../../core/address.ts";
 import { openProbeCalls } from "./calls.ts";
 import { switchOffloadOff } from "./checksum-offload.ts";
 import { type EchoOutcome, EchoSocket } from "./echo-socket.ts";
-import { type TcpOutcome, tcpConnect } from "./tcp-connect.ts";
 import { synByHand } from "./tcp-syn.ts";
 
 /** Throws ProbeError where the process may not probe. */

@@ -2,11 +2,12 @@
  * Counters of gRPC calls under the names of etcd's go-grpc-prometheus (etcd.md section 16, rows 19 and 40). Every known method is
  * there with 0 from the start, as dashboards expect.
  */
+
+import type { Histogram, Labels } from "../../../host/metrics/histogram.ts";
+import type { MetricRegistry } from "../../../host/metrics/metric-registry.ts";
+import type { Sample } from "../../../host/metrics/metric-text.ts";
 import { grpcCodeName, grpcCodeNames } from "../../state/wire/grpc-code.ts";
 import type { GrpcMethod, GrpcMethods, GrpcObserver } from "../transport/grpc-method.ts";
-import type { Histogram, Labels } from "./histogram.ts";
-import type { MetricRegistry } from "./metric-registry.ts";
-import type { Sample } from "./metric-text.ts";
 
 interface MethodCount {
   readonly labels: Labels;

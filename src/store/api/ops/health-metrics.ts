@@ -1,7 +1,8 @@
 /** Counters of the health endpoints (etcd.md section 16, row 14), and of each check of /livez and /readyz. */
+
+import type { Labels } from "../../../host/metrics/histogram.ts";
+import type { MetricRegistry } from "../../../host/metrics/metric-registry.ts";
 import { type CheckObserver, healthChecks } from "./checks.ts";
-import type { Labels } from "./histogram.ts";
-import type { MetricRegistry } from "./metric-registry.ts";
 
 interface CheckCount {
   readonly labels: Labels;

@@ -1,7 +1,8 @@
 /** Counters of promotions of learners, at the leader (etcd.md section 16, row 21). */
+
+import type { MetricRegistry } from "../../../host/metrics/metric-registry.ts";
 import type { KvErrorCode } from "../../state/errors.ts";
 import { statusTable } from "../../state/wire/status.ts";
-import type { MetricRegistry } from "./metric-registry.ts";
 
 /** Told how a request to promote a learner ended: null is well. */
 export type PromotionObserver = (refusal: KvErrorCode | null) => void;

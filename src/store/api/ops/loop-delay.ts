@@ -6,7 +6,7 @@ import { createHistogram, type RecordableHistogram } from "node:perf_hooks";
 import { Instant } from "../../../base/ids.ts";
 import type { Clock, Timer } from "../../../base/ports.ts";
 import { alignedTick, repeat } from "../../../base/repeat.ts";
-import type { MetricRegistry } from "./metric-registry.ts";
+import type { MetricRegistry } from "../../../host/metrics/metric-registry.ts";
 
 /** The time between two samples while the event loop is busy, and while it is idle and the agent should sleep. */
 const resolutionMs = 20;

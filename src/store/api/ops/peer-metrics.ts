@@ -1,7 +1,7 @@
 /** etcd's metrics of round trips and snapshot transfers between members (etcd.md section 16, rows 37 to 39). */
 
-import { exponentialBounds, type HistogramFamily } from "./histogram.ts";
-import type { MetricRegistry } from "./metric-registry.ts";
+import { exponentialBounds, type HistogramFamily } from "../../../host/metrics/histogram.ts";
+import type { MetricRegistry } from "../../../host/metrics/metric-registry.ts";
 
 /** Counts of snapshots between members, by the other's id in hexadecimal. */
 export interface SnapshotObserver {

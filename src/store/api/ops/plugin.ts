@@ -6,13 +6,13 @@ import { promisify } from "node:util";
 import { gzip } from "node:zlib";
 import type { FastifyInstance, RouteHandlerMethod } from "fastify";
 import type { Clock } from "../../../base/ports.ts";
+import type { MetricRegistry } from "../../../host/metrics/metric-registry.ts";
 import { ownOpenFilesMax } from "../../../host/open-files.ts";
 import { healthChecks, type Probe, runChecks } from "./checks.ts";
 import { debugVars, type RaftStatus } from "./debug-vars.ts";
 import { anyMethodRoute, getRoute, goError, plainText, queryValues } from "./go-text.ts";
 import { type HealthSources, healthReason } from "./health.ts";
 import type { HealthObserver } from "./health-metrics.ts";
-import type { MetricRegistry } from "./metric-registry.ts";
 import { serverVersion, versionsOf } from "./version.ts";
 
 export interface MonitorModules extends HealthSources {

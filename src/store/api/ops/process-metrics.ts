@@ -5,10 +5,10 @@
 import { readdir, stat } from "node:fs/promises";
 import type { Clock } from "../../../base/ports.ts";
 import { residentBytes } from "../../../host/memory-limit.ts";
+import type { MetricRegistry } from "../../../host/metrics/metric-registry.ts";
+import type { Reading } from "../../../host/metrics/metric-text.ts";
 import { ownOpenFilesMax } from "../../../host/open-files.ts";
 import { loopDelayMetrics } from "./loop-delay.ts";
-import type { MetricRegistry } from "./metric-registry.ts";
-import type { Reading } from "./metric-text.ts";
 
 /** Registers the process's metrics. Returns what stops the loop measurement. */
 export function processMetrics(registry: MetricRegistry, clock: Clock): () => void {

@@ -1,5 +1,5 @@
 /** Counts what is applied, for the metrics (etcd.md section 16, rows 10, 20, 31 and 36). Fed by the state machine. */
-import type { Histogram, HistogramFamily } from "../../api/ops/histogram.ts";
+import type { Histogram, HistogramFamily } from "../../../host/metrics/histogram.ts";
 import type { Command, CommandKind } from "../../state/command.ts";
 import type { LeaseGrantResponse, PutRequest, TxnRequest, TxnResponse } from "../../state/wire/messages.ts";
 import { putBytes } from "../../state/wire/put-view.ts";

@@ -1,7 +1,7 @@
 /** Measures compactions from outside, since the store knows no clock: their slices, their rows, and how long each took. */
 
 import type { Clock } from "../../../base/ports.ts";
-import type { Histogram } from "../../api/ops/histogram.ts";
+import type { Histogram } from "../../../host/metrics/histogram.ts";
 import type { StoreWrite } from "../../state/storage.ts";
 
 /** What it sees of the store. */

@@ -1,10 +1,10 @@
 /** Where the parts of a server report what they measure; made, and registered, before the server opens. */
 
 import type { Clock } from "../../../base/ports.ts";
+import type { Histogram, HistogramFamily } from "../../../host/metrics/histogram.ts";
+import type { MetricRegistry } from "../../../host/metrics/metric-registry.ts";
 import { type ServerHistograms, serverHistograms } from "../../api/ops/duration-metrics.ts";
-import type { Histogram, HistogramFamily } from "../../api/ops/histogram.ts";
 import { learnerMetrics, type PromotionObserver } from "../../api/ops/learner-metrics.ts";
-import type { MetricRegistry } from "../../api/ops/metric-registry.ts";
 import { roundTripMetric, type SnapshotObserver, snapshotMetrics } from "../../api/ops/peer-metrics.ts";
 import { ApplyMeter } from "./apply-meter.ts";
 import { CompactionMeter } from "./compaction-meter.ts";

@@ -10,12 +10,12 @@ import { errnoOf, messageOf } from "../../../base/errors.ts";
 import { originalEnvironment } from "../../../base/runtime-variables.ts";
 import { decodeTextFile, undecodable } from "../../../base/text-file.ts";
 import { ownOomScore } from "../../../host/oom-score.ts";
+import { type Account, type Accounts, readAccounts } from "../../../host/processes/accounts.ts";
 import { type Command, searchPath } from "../core/directives/command.ts";
 import { processEnvironment } from "../core/directives/environment.ts";
 import { parseEnvironmentFile } from "../core/directives/environment-file.ts";
 import type { Assignment, ExecSettings, OutputSetting } from "../core/directives/exec-settings.ts";
 import { argvOf } from "../core/directives/variables.ts";
-import { type Account, type Accounts, readAccounts } from "./accounts.ts";
 import { makeDirectories } from "./exec-directories.ts";
 import {
   exitStatus,

@@ -15,10 +15,10 @@ import { join } from "node:path";
 import { Instant } from "../../../base/ids.ts";
 import type { Clock, Timer } from "../../../base/ports.ts";
 import { SerialQueue } from "../../../base/serial-queue.ts";
+import { allPids, wordsOf } from "../../../host/processes/proc.ts";
 import { sigkill } from "../core/directives/signals.ts";
 import { fenceProgram } from "./fence-program.ts";
 import type { Libc } from "./libc.ts";
-import { allPids, wordsOf } from "./proc.ts";
 import { signal } from "./processes.ts";
 import type { ProgramRunner } from "./program-runner.ts";
 

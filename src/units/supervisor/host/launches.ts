@@ -8,12 +8,12 @@ import { readdir, rm } from "node:fs/promises";
 import { join } from "node:path";
 import { messageOf } from "../../../base/errors.ts";
 import type { Logger } from "../../../base/ports.ts";
+import { allPids, statOf, wordsOf } from "../../../host/processes/proc.ts";
 import type { Watched } from "../../../host/readable-watch.ts";
 import { bellBytes, type Launch, launchProgram } from "./launch.ts";
 import { factBytes, type LaunchFact, readFacts } from "./launch-record.ts";
 import type { Libc } from "./libc.ts";
 import type { Pace } from "./pace.ts";
-import { allPids, statOf, wordsOf } from "./proc.ts";
 import type { ProgramRunner } from "./program-runner.ts";
 
 /** Facts in their order. `empty` or `lost` is the last one; its record is kept until what was returned is done. */

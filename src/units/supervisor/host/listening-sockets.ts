@@ -2,8 +2,8 @@
 import { chmodSync, chownSync, constants, mkdirSync, openSync, rmSync, statSync } from "node:fs";
 import { dirname } from "node:path";
 import ipaddr from "ipaddr.js";
+import { readAccounts } from "../../../host/processes/accounts.ts";
 import type { Listen, ListenAddress, SocketSettings } from "../core/directives/socket-keys.ts";
-import { readAccounts } from "./accounts.ts";
 import { type Libc, type SocketOption, SystemCallError } from "./libc.ts";
 
 const families = { unix: 1, ipv4: 2, ipv6: 10 } as const;

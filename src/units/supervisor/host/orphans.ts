@@ -4,8 +4,8 @@
  */
 import { Instant } from "../../../base/ids.ts";
 import type { Clock, Timer } from "../../../base/ports.ts";
+import { allPids, statOf } from "../../../host/processes/proc.ts";
 import type { Libc } from "./libc.ts";
-import { allPids, statOf } from "./proc.ts";
 
 /** Node takes the status of its children at once: who is still there after this long is none of them. */
 const strangerMs = 1000;

@@ -1,8 +1,8 @@
 /** Signals to the processes of a unit: those in its control group, or, without one, all that descend from its keepers. */
 import { setTimeout as delay } from "node:timers/promises";
 import { SharedRun } from "../../../base/shared-run.ts";
+import { allPids, statNow, statOf } from "../../../host/processes/proc.ts";
 import { sigkill } from "../core/directives/signals.ts";
-import { allPids, statNow, statOf } from "./proc.ts";
 import { launcherName } from "./run-directory.ts";
 import type { UnitGroup } from "./unit-group.ts";
 

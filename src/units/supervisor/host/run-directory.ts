@@ -19,8 +19,8 @@ import {
 import { join } from "node:path";
 import { errnoOf, messageOf } from "../../../base/errors.ts";
 import { launcherFile } from "../../../host/launcher/launcher.ts";
+import { statOf } from "../../../host/processes/proc.ts";
 import type { Libc } from "./libc.ts";
-import { statOf } from "./proc.ts";
 
 /** As long as the name of a process can be: so its processes are known among those of a unit. */
 export const launcherName = "argosy-launcher";

@@ -1,10 +1,10 @@
 /** Makes what runs a unit, by its type, and gives it what it needs of the others. */
 import { join } from "node:path";
 import { assertNever } from "../../../base/assert.ts";
+import type { ControlGroupTree } from "../../../host/processes/control-group-tree.ts";
 import type { ServiceSettings } from "../core/directives/service-settings.ts";
 import type { SpecifierHost } from "../core/directives/specifiers.ts";
 import type { ServiceContext } from "../core/service/service.ts";
-import type { ControlGroupTree } from "./control-group-tree.ts";
 import type { PassedSockets } from "./launch.ts";
 import type { Libc } from "./libc.ts";
 import { ServiceRunner, type ServiceRunnerModules } from "./service-runner.ts";

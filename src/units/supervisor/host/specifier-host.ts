@@ -1,8 +1,8 @@
 /** What the specifiers of unit files stand for on this host. */
 import { readFile } from "node:fs/promises";
 import { hostname, release } from "node:os";
+import { readAccounts } from "../../../host/processes/accounts.ts";
 import type { SpecifierHost } from "../core/directives/specifiers.ts";
-import { readAccounts } from "./accounts.ts";
 
 /** `unitDirectory` is where unit files are said to lie. An agent has a `machineId` also where the host has none. */
 export async function readSpecifierHost(unitDirectory: string, machineId?: string): Promise<SpecifierHost> {

@@ -1,8 +1,8 @@
 /** The control groups of one unit: who is in it, ending all of them, and what they may use. */
 import { mkdir, readdir, readFile, rmdir, writeFile } from "node:fs/promises";
 import { join } from "node:path";
+import type { ControlGroupTree } from "../../../host/processes/control-group-tree.ts";
 import type { Amount, ResourceSettings } from "../core/directives/resource-settings.ts";
-import type { ControlGroupTree } from "./control-group-tree.ts";
 
 /** systemd's DefaultTasksMax=: this share of what the host can run. */
 const defaultTasks: Amount = { share: 0.15 };

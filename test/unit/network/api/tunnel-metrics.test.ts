@@ -1,11 +1,11 @@
 import { test } from "tap";
+import { MetricRegistry } from "../../../../src/host/metrics/metric-registry.ts";
 import { tunnelMetrics } from "../../../../src/network/api/tunnel-metrics.ts";
 import {
   newCounters,
   readCounters,
   tunnelCounter,
 } from "../../../../src/network/core/udp-tunnel/counters.ts";
-import { MetricRegistry } from "../../../../src/store/api/ops/metric-registry.ts";
 
 test("a tunnel's packets by what became of them", async (t) => {
   const counters = newCounters();

@@ -2,13 +2,13 @@
 import { test } from "tap";
 import { silent } from "../../../../src/base/ports.ts";
 import { SystemRandom, systemClock } from "../../../../src/host/clock.ts";
+import { MetricRegistry } from "../../../../src/host/metrics/metric-registry.ts";
 import { namedPeersMax, networkMetrics } from "../../../../src/network/api/network-metrics.ts";
 import { ProbeError } from "../../../../src/network/host/probe/errors.ts";
 import type { Probes } from "../../../../src/network/host/probe/probes.ts";
 import { PeerPings } from "../../../../src/network/shell/check/peer-pings.ts";
 import type { NetworkModule, NetworkStatus } from "../../../../src/network/shell/module.ts";
 import { absentNetwork } from "../../../../src/network/shell/open.ts";
-import { MetricRegistry } from "../../../../src/store/api/ops/metric-registry.ts";
 import { until } from "../../../support/until.ts";
 
 /** Peers 10.5.0.0/24, 10.5.1.0/24 ...; every fiftieth drops pings, and every hundredth TCP too. */

@@ -1,12 +1,12 @@
 import { gunzipSync } from "node:zlib";
 import fastify, { type FastifyInstance } from "fastify";
 import { type Test, test } from "tap";
+import { exponentialBounds } from "../../../../src/host/metrics/histogram.ts";
+import { MetricRegistry } from "../../../../src/host/metrics/metric-registry.ts";
 import { debugVars, type RaftStatus } from "../../../../src/store/api/ops/debug-vars.ts";
 import { grpcMetrics } from "../../../../src/store/api/ops/grpc-metrics.ts";
 import { healthReason } from "../../../../src/store/api/ops/health.ts";
 import { healthMetrics } from "../../../../src/store/api/ops/health-metrics.ts";
-import { exponentialBounds } from "../../../../src/store/api/ops/histogram.ts";
-import { MetricRegistry } from "../../../../src/store/api/ops/metric-registry.ts";
 import { monitorPlugin, opsPlugin } from "../../../../src/store/api/ops/plugin.ts";
 import { processMetrics } from "../../../../src/store/api/ops/process-metrics.ts";
 import { gateElsewhere } from "../../../../src/store/api/v3/gate.ts";

@@ -8,7 +8,7 @@ import { appendFile, mkdir, readdir, readFile, rm, writeFile } from "node:fs/pro
 import { setTimeout as delay } from "node:timers/promises";
 import { unavailable } from "../../../../cluster/records/core/service-error.ts";
 import type { Commands } from "../../../../host/command/commands.ts";
-import { statOf } from "../../../../units/supervisor/host/proc.ts";
+import { statOf } from "../../../../host/processes/proc.ts";
 import { type Member, memberFinder } from "../../../replicas/driver/host/unit-processes.ts";
 
 export interface FreezerHost {

@@ -3,7 +3,7 @@
  * replica's processes. See the kernel's admin-guide/cgroup-v2 and proc(5).
  */
 import type { Steps } from "../../../../base/steps.ts";
-import { directoryOf } from "../../../../units/supervisor/host/control-group-tree.ts";
+import { directoryOf } from "../../../../host/processes/control-group-tree.ts";
 import { type Counters, sum } from "../core/samples.ts";
 import { type KernelFiles, total } from "./kernel-files.ts";
 import { ticksPerSecond } from "./machine.ts";

@@ -1,13 +1,13 @@
 /** The user and environment that a program's unit gives its processes. */
 
 import { readFile } from "node:fs/promises";
+import { readAccounts } from "../../../../host/processes/accounts.ts";
 import { serializeUnitFile } from "../../../../units/core/unit-file.ts";
 import { searchPath } from "../../../../units/supervisor/core/directives/command.ts";
 import { processEnvironment } from "../../../../units/supervisor/core/directives/environment.ts";
 import { parseEnvironmentFile } from "../../../../units/supervisor/core/directives/environment-file.ts";
 import type { Assignment, ExecSettings } from "../../../../units/supervisor/core/directives/exec-settings.ts";
 import { loadUnit } from "../../../../units/supervisor/core/directives/load-unit.ts";
-import { readAccounts } from "../../../../units/supervisor/host/accounts.ts";
 import { readSpecifierHost } from "../../../../units/supervisor/host/specifier-host.ts";
 import { isEnvironmentOption } from "../../../spec/model/private-values.ts";
 import { withCredentialsPath } from "../core/render.ts";

@@ -1,8 +1,8 @@
 /** Finds the processes of units by their control groups. `groupName` holds the embedded driver's units, and is null under systemd. */
 import { existsSync } from "node:fs";
 import { readFile } from "node:fs/promises";
-import { directoryOf } from "../../../../units/supervisor/host/control-group-tree.ts";
-import { allPids } from "../../../../units/supervisor/host/proc.ts";
+import { directoryOf } from "../../../../host/processes/control-group-tree.ts";
+import { allPids } from "../../../../host/processes/proc.ts";
 
 export interface Member {
   readonly pid: number;

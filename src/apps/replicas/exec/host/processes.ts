@@ -1,7 +1,7 @@
 /** Ends the processes of a command. Killing the OCI runtime, or a shell, would leave them running. */
 import { readFile, rm } from "node:fs/promises";
 import { setTimeout as delay } from "node:timers/promises";
-import { allPids, type ProcessStat, statOf } from "../../../../units/supervisor/host/proc.ts";
+import { allPids, type ProcessStat, statOf } from "../../../../host/processes/proc.ts";
 import { kill } from "../../driver/host/programs.ts";
 
 /** Inherited by the command's descendants, including those that leave its session and lose their parent. */

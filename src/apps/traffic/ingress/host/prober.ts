@@ -1,7 +1,7 @@
 /** Connects to suspect replicas as the proxy would. */
 
 import type { Logger } from "../../../../base/ports.ts";
-import { tcpConnect } from "../../../../network/host/probe/tcp-connect.ts";
+import { tcpConnect } from "../../../../host/tcp-connect.ts";
 import { connectTimeoutMs, type Reachability } from "../core/reachability.ts";
 
 interface ProberModules {

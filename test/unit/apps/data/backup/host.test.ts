@@ -10,7 +10,7 @@ import { HostBackups } from "../../../../../src/apps/data/backup/host/host-backu
 import { runRestic } from "../../../../../src/apps/data/backup/host/restic-process.ts";
 import { pooledPath } from "../../../../../src/apps/replicas/driver/core/pool-layout.ts";
 import { imageVolumeOf } from "../../../../../src/apps/replicas/driver/host/image-volumes.ts";
-import { directoryOf } from "../../../../../src/units/supervisor/host/control-group-tree.ts";
+import { directoryOf } from "../../../../../src/host/processes/control-group-tree.ts";
 import { poolSkipReason } from "../../../../support/pools.ts";
 import { until } from "../../../../support/until.ts";
 import { describeTree } from "../volumes/real-hosts.ts";

@@ -1,5 +1,5 @@
 import { test } from "tap";
-import { MetricRegistry } from "../../../../../src/store/api/ops/metric-registry.ts";
+import { MetricRegistry } from "../../../../../src/host/metrics/metric-registry.ts";
 import { serverMeters } from "../../../../../src/store/server/maintenance/server-meters.ts";
 import type { Command } from "../../../../../src/store/state/command.ts";
 import { KvError } from "../../../../../src/store/state/errors.ts";

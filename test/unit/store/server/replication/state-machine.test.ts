@@ -3,7 +3,7 @@ import fc from "fast-check";
 import { test } from "tap";
 import { Index, Instant, LeaseId, Term } from "../../../../../src/base/ids.ts";
 import { finish } from "../../../../../src/base/steps.ts";
-import { Histogram, HistogramFamily } from "../../../../../src/store/api/ops/histogram.ts";
+import { Histogram, HistogramFamily } from "../../../../../src/host/metrics/histogram.ts";
 import { Entries } from "../../../../../src/store/raft/entries.ts";
 import type { Entry } from "../../../../../src/store/raft/entry.ts";
 import { ApplyMeter } from "../../../../../src/store/server/maintenance/apply-meter.ts";

@@ -1,5 +1,5 @@
 import { test } from "tap";
-import { directoryOf } from "../../../../../src/units/supervisor/host/control-group-tree.ts";
+import { directoryOf } from "../../../../../src/host/processes/control-group-tree.ts";
 import { limitsOf } from "../../../../../src/units/supervisor/host/unit-group.ts";
 import { serviceSettings } from "../core/service/settings.ts";
 

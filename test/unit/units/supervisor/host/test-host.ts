@@ -5,7 +5,7 @@ import { basename, join } from "node:path";
 import type { Test } from "tap";
 import { type Clock, silent } from "../../../../../src/base/ports.ts";
 import { systemClock } from "../../../../../src/host/clock.ts";
-import { openControlGroups } from "../../../../../src/units/supervisor/host/control-group-tree.ts";
+import { openControlGroups } from "../../../../../src/host/processes/control-group-tree.ts";
 import type { EmbeddedDriver } from "../../../../../src/units/supervisor/host/driver.ts";
 import { type EmbeddedOptions, probeEmbedded } from "../../../../../src/units/supervisor/host/probe.ts";
 import { until } from "../../../../support/until.ts";

@@ -3,7 +3,7 @@
  * device on its behalf, wrote.
  */
 import { connect } from "node:net";
-import { errnoOf } from "../../../base/errors.ts";
+import { errnoOf } from "../base/errors.ts";
 
 export type TcpOutcome = "open" | "closed" | "silent" | "unreachable";
 

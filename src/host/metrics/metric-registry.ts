@@ -4,11 +4,11 @@
  * module-level state, several agents in one process do not mix.
  */
 
-import { assert } from "../../../base/assert.ts";
-import type { Clock } from "../../../base/ports.ts";
-import { SharedRun } from "../../../base/shared-run.ts";
-import { finish, type Steps } from "../../../base/steps.ts";
-import { runSliced } from "../../../base/time-slice.ts";
+import { assert } from "../../base/assert.ts";
+import type { Clock } from "../../base/ports.ts";
+import { SharedRun } from "../../base/shared-run.ts";
+import { finish, type Steps } from "../../base/steps.ts";
+import { runSliced } from "../../base/time-slice.ts";
 import { Histogram, HistogramFamily } from "./histogram.ts";
 import { histogramLines, type Reading, readingLines, type Sample } from "./metric-text.ts";
 

@@ -1,5 +1,5 @@
 /** Histograms: what counts how long things took, or how large they were (one registry entry each, metric-registry.ts). */
-import { assert } from "../../../base/assert.ts";
+import { assert } from "../../base/assert.ts";
 
 /** Cumulative buckets of observations (in the unit of the metric's name, seconds as a rule). */
 export class Histogram {

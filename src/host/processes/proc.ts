@@ -1,5 +1,5 @@
 import { readdir, readFile } from "node:fs/promises";
-import { readOrEmpty } from "../../../host/read-file.ts";
+import { readOrEmpty } from "../read-file.ts";
 
 export interface ProcessStat {
   /** At most 15 bytes of it. */
