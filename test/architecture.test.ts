@@ -8,6 +8,7 @@ import { join, posix, sep } from "node:path";
 import { fileURLToPath } from "node:url";
 import { transform } from "esbuild";
 import { test } from "tap";
+import { entryPoints } from "./entry-points.ts";
 
 const root = fileURLToPath(new URL("../", import.meta.url));
 
@@ -120,6 +121,17 @@ function wrongImports(file: string, text: string, dependencies: readonly string[
       (isCore(target) && (from === to || to === "apps/spec/model" || target.includes("/core/")));
     return isCore(file) && !isPure ? [`${file} is in a core and imports ${target}`] : [];
   });
+}
+
+/** The entry of `entryPoints` that an import uses: null if it needs none, and undefined if there is none. */
+function entryPointOf(file: string, target: string): string | null | undefined {
+  const folder = Object.keys(entryPoints).find((each) => target.startsWith(`${each}/`));
+  // These put the others together.
+  const isComposing = /^src\/(main\.ts$|agent\/|cli\/|ui\/)/.test(file);
+  if (!folder || file.startsWith(`${folder}/`) || isComposing || isCore(target)) return null;
+  return entryPoints[folder]
+    .map((name) => `${folder}/${name}`)
+    .find((path) => (path.endsWith("/") ? target.startsWith(path) : target === path));
 }
 
 /** Import cycles, each as a chain of files. Type-only and dynamic imports count. */
@@ -259,6 +271,33 @@ test("a wrong import is detected, whatever its form", async (t) => {
     ["src/store/api/v3/kv.ts", 'import { decodePut } from "../../state/wire/messages.ts";'],
   ];
   for (const [file, text] of fine) t.same(wrongImports(file, text, dependencies), [], text);
+});
+
+test("neighbours use a folder through its entry points", async (t) => {
+  const imports = [...sources].flatMap(([file, text]) =>
+    importsOf(text)
+      .filter((specifier) => specifier.startsWith("."))
+      .map((specifier) => posix.join(posix.dirname(file), specifier))
+      .map((target) => ({ file, target, entry: entryPointOf(file, target) })),
+  );
+  t.same(
+    imports.filter(({ entry }) => entry === undefined).map(({ file, target }) => `${file} imports ${target}`),
+    [],
+  );
+  const used = new Set(imports.map(({ entry }) => entry));
+  const listed = Object.entries(entryPoints).flatMap(([folder, names]) =>
+    names.map((name) => `${folder}/${name}`),
+  );
+  t.same(
+    listed.filter((path) => !used.has(path)),
+    [],
+    "every entry point is in use",
+  );
+  t.equal(
+    entryPointOf("src/units/shell/a.ts", "src/store/storage/wal/wal.ts"),
+    undefined,
+    "a violation is detected",
+  );
 });
 
 test("there is no import cycle", async (t) => {
