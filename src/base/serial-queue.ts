@@ -24,6 +24,21 @@ export class SerialQueue {
     });
   }
 
+  /** Like `run`, but rejects with the signal's reason if that aborts before the task's turn. The task is then skipped. */
+  runUnlessAborted<Result>(task: () => Promise<Result>, signal: AbortSignal, key = ""): Promise<Result> {
+    return new Promise((resolve, reject) => {
+      signal.throwIfAborted();
+      const giveUp = (): void => reject(signal.reason);
+      signal.addEventListener("abort", giveUp);
+      const begin = (): Promise<Result> => {
+        signal.removeEventListener("abort", giveUp);
+        signal.throwIfAborted();
+        return task();
+      };
+      this.run(begin, key).then(resolve, reject);
+    });
+  }
+
   /** Resolves when the tasks that were queued so far have ended. */
   settled(key = ""): Promise<void> {
     return this.#last.get(key) ?? Promise.resolve();

@@ -9,7 +9,7 @@ import type { TaskProgress } from "../../volumes/core/views.ts";
 import type { BackupView, JobView, RestoreRequest } from "./views.ts";
 
 export const backupLimits = {
-  /** Backups and restores, and as many operations on the repository as a whole. */
+  /** Operations of each kind. */
   running: 16,
   /** Every host watches the record, so its lists are cut. */
   backups: 1000,
@@ -36,6 +36,7 @@ export interface BackupIntent {
   readonly yields?: true;
 }
 
+/** The result of an operation that a new leader starts from the beginning. */
 export interface BackupResult extends Report {
   readonly runs: number;
 }

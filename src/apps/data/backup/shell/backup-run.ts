@@ -598,16 +598,20 @@ export class BackupRun {
     this.#report.add(made);
   }
 
-  /** A restore skips or interrupts the prune, and the next run then frees the space. */
   async forget(snapshots: readonly string[]): Promise<void> {
     const { repository } = await this.#open();
     this.#report.begin("removing the backups");
     await this.#unlocking(() => repository.restic(this.#signal).forget(snapshots));
-    if (stateIn(this.#leader.registry).damage === null)
-      await this.#leader.pruning((pruning) => {
-        const signal = AbortSignal.any([pruning, this.#signal]);
-        return this.#unlocking(() => repository.restic(signal).prune(), signal);
-      });
+  }
+
+  /** Frees the space of forgotten backups. A restore skips or interrupts this, and the next run then does it. */
+  async prune(): Promise<void> {
+    const { repository } = await this.#open();
+    if (stateIn(this.#leader.registry).damage !== null) return;
+    await this.#leader.pruning((pruning) => {
+      const signal = AbortSignal.any([pruning, this.#signal]);
+      return this.#unlocking(() => repository.restic(signal).prune(), signal);
+    });
   }
 
   async #retain(): Promise<void> {

@@ -1,7 +1,6 @@
 /** Runs the operation `backup`, and begins one whenever the schedule is due. */
 
 import { TaskLoop } from "../../../../base/task-loop.ts";
-import { conflict } from "../../../../cluster/records/core/service-error.ts";
 import type { Grant } from "../../../../host/routes/core/access.ts";
 import type { Directory } from "../../../rollout/controller/core/directories.ts";
 import { isActive, type Operation } from "../../../rollout/operations/core/records.ts";
@@ -10,7 +9,7 @@ import { projectOfVolume } from "../../../spec/model/grant.ts";
 import { type Volume, volumeId } from "../../../spec/model/volumes.ts";
 import { findVolume } from "../../volumes/core/groups.ts";
 import { directoriesToSave, idOf, remoteVolumesOf } from "../core/directories.ts";
-import { type BackupIntent, type BackupResult, backupLimits, problemsOf } from "../core/operations.ts";
+import { type BackupIntent, type BackupResult, problemsOf } from "../core/operations.ts";
 import { backupKeys, type State, settingsIn, stateIn } from "../core/records.ts";
 import { afterAttempt, dueRun, nextRunAt } from "../core/schedule.ts";
 import { limitMsOf, rankOf, sliceLimits } from "../core/time-slices.ts";
@@ -80,7 +79,7 @@ export class Backups {
       isDeployers && request.volume === null && !request.project ? sliceMs : Number.POSITIVE_INFINITY;
     const run = new BackupRun(this.#leader, report, signal, limit);
     const work = async (): Promise<void> => {
-      await this.#countRun(operation);
+      await report.countRun();
       if (request.volume !== null || request.project) return run.some(this.#wantedBy(request), false);
       if (!request.isScheduled) return run.all(Number.POSITIVE_INFINITY);
       // The schedule may have been disabled while this waited.
@@ -98,7 +97,7 @@ export class Backups {
     const leader = this.#leader;
     const { signal, record } = operation;
     const { clock } = leader.modules;
-    await this.#countRun(operation);
+    await report.countRun();
     const { catalog } = leader.volumes.cluster;
     let queue = [...catalog.allVolumes(), ...directoriesToSave(leader.volumes.cluster)]
       .filter(this.#wantedBy(record.request))
@@ -128,15 +127,6 @@ export class Backups {
   #wantedBy({ volume, project, only }: BackupIntent): (data: Volume | Directory) => boolean {
     const ids = volume ? [volumeId(findVolume(volume, this.#leader.volumes.cluster.catalog))] : only;
     return (each) => (ids ? ids.includes(idOf(each)) : projectOfVolume(idOf(each)) === project);
-  }
-
-  async #countRun(operation: Backup): Promise<void> {
-    const { runs } = operation.record.result;
-    if (runs >= backupLimits.attempts)
-      throw conflict(
-        `the leader changed during ${runs} attempts; see agent status, and run the command again`,
-      );
-    await operation.update({ runs: runs + 1 }, ...(runs > 0 ? ["the leader changed; starting again"] : []));
   }
 
   /** Returns the operations that back up what the run has left over. */

@@ -9,11 +9,7 @@ import type { AdminClient } from "../../../../store/state/admin.ts";
 import { mayBeLateForMs } from "../../../../units/core/host-state.ts";
 import type { Registry } from "../../../../units/core/registry.ts";
 import type { Cluster } from "../../../rollout/controller/core/observe.ts";
-import {
-  type Intent,
-  type OperationKind,
-  repositoryKinds,
-} from "../../../rollout/operations/core/records.ts";
+import type { Intent } from "../../../rollout/operations/core/records.ts";
 import type { RunningOperation } from "../../../rollout/operations/shell/runner.ts";
 import { grantKey, isWithinShare, projectOfVolume } from "../../../spec/model/grant.ts";
 import { isHostPath, type Volume, volumeId } from "../../../spec/model/volumes.ts";
@@ -120,11 +116,8 @@ export class BackupLeader {
       this.volumes.step(({ cluster, write }) => {
         const intent = decide(cluster);
         if (needsRepository) requireSettings(this.registry);
-        // Counted apart, so that a queue of verifications cannot keep the schedule or a restore from starting.
-        const kinds: readonly OperationKind[] = repositoryKinds.some((kind) => kind === intent.kind)
-          ? repositoryKinds
-          : ["backup", "restore"];
-        const active = operations.active<Partial<BackupIntent>, unknown>(...kinds);
+        // By kind, so that a queue of backups cannot keep a restore from starting.
+        const active = operations.active<Partial<BackupIntent>, unknown>(intent.kind);
         const { length } = active;
         const holderOf = ({ grant }: Pick<Intent, "grant">): string | undefined => grant && grantKey(grant);
         const own = active.filter(
@@ -158,24 +151,14 @@ export class BackupLeader {
     yields = false,
   ): Promise<Result> {
     report.begin("waiting for another backup");
-    return new Promise((resolve, reject) => {
-      signal.throwIfAborted();
-      const waiter = { yields };
-      this.#waiters.add(waiter);
-      const giveUp = (): void => {
-        this.#waiters.delete(waiter);
-        reject(signal.reason);
-      };
-      signal.addEventListener("abort", giveUp);
-      const result = this.#queue.run(() => {
-        this.#waiters.delete(waiter);
-        signal.removeEventListener("abort", giveUp);
-        signal.throwIfAborted();
-        report.begin("starting");
-        return work();
-      });
-      result.then(resolve, reject);
-    });
+    const waiter = { yields };
+    this.#waiters.add(waiter);
+    const begin = (): Promise<Result> => {
+      this.#waiters.delete(waiter);
+      report.begin("starting");
+      return work();
+    };
+    return this.#queue.runUnlessAborted(begin, signal).finally(() => this.#waiters.delete(waiter));
   }
 
   /** Restores those of the task's volumes that have one of `backups` into their staged directories, and returns them. */
@@ -208,11 +191,13 @@ export class BackupLeader {
       for (const { location } of paths) await repository.onHost(to, { type: "replace-path", location }, task);
       return filled;
     };
-    return this.reading(() => this.#fills.run(restore, to)).catch(async (error: unknown) => {
-      const damage = damageIn(error);
-      if (damage !== null) await this.attempt(() => this.updateState(() => ({ damage })));
-      throw error;
-    });
+    return this.reading(() => this.#fills.runUnlessAborted(restore, task.signal, to)).catch(
+      async (error: unknown) => {
+        const damage = damageIn(error);
+        if (damage !== null) await this.attempt(() => this.updateState(() => ({ damage })));
+        throw error;
+      },
+    );
   }
 
   async #fillFromSnapshots(task: RunningTask, backups: readonly BackupView[]): Promise<Volume[]> {

@@ -53,17 +53,12 @@ export class BackupOperations {
     this.#runner = volumes.controller.operations;
     const inherited = this.#runner.active("restore").map(({ id }) => id);
     // Before the backups, which must wait for a database that is half restored.
-    this.#runner.handle("restore", (operation: RunningOperation<object>) => {
-      if ("isDirectory" in operation.record.request)
-        return restoreDirectory(operation as RestoreOperation, leader);
-      return "service" in operation.record.request
-        ? new ServiceRestore(operation as ServiceRestoreOperation, leader).finish()
-        : new VolumeRestore(
-            operation as RestoreOperation,
-            inherited.includes(operation.record.id),
-            leader,
-          ).finish();
-    });
+    this.#runner.handle(
+      "restore",
+      (operation: RunningOperation<object>) =>
+        restore(operation, inherited.includes(operation.record.id), leader),
+      { runsWhenStale: true },
+    );
     this.#backups = new Backups(leader);
     this.#repository = new RepositoryOperations(leader);
     this.#listings = new Listings(leader);
@@ -268,6 +263,18 @@ export class BackupOperations {
     if (!operation || !isOwn) return this.#listings.find(String(id));
     return jobOf(operation as Operation<unknown, Report>, this.#runner.progressOf(operation));
   }
+}
+
+async function restore(
+  operation: RunningOperation<object>,
+  isInherited: boolean,
+  leader: BackupLeader,
+): Promise<void> {
+  const { request } = operation.record;
+  if ("service" in request) return new ServiceRestore(operation as ServiceRestoreOperation, leader).finish();
+  if (operation.stale) throw conflict(operation.stale);
+  if ("isDirectory" in request) return restoreDirectory(operation as RestoreOperation, leader);
+  return new VolumeRestore(operation as RestoreOperation, isInherited, leader).finish();
 }
 
 /** A backup pauses every writer of the volume, and saves their other volumes too. */

@@ -1,11 +1,11 @@
 /** What an operation on the repository has done so far. A failed part does not stop the others, so it may have several problems. */
 import { conflict } from "../../../../cluster/records/core/service-error.ts";
 import type { RunningOperation } from "../../../rollout/operations/shell/runner.ts";
-import { backupLimits, backupView, type Report } from "../core/operations.ts";
+import { type BackupResult, backupLimits, backupView, type Report } from "../core/operations.ts";
 import type { BackupView } from "../core/views.ts";
 import type { BackupLeader } from "./leader.ts";
 
-type Operation = RunningOperation<unknown, Report>;
+type Operation = RunningOperation<unknown, BackupResult>;
 
 export class RunningReport implements Report {
   readonly notes: string[] = [];
@@ -36,6 +36,17 @@ export class RunningReport implements Report {
 
   add(backups: readonly BackupView[]): void {
     for (const backup of backups) this.backups.push(backupView(backup));
+  }
+
+  /** Call it when the work begins. Throws after too many attempts, because the work may be what brings each leader down. */
+  async countRun(): Promise<void> {
+    const { runs } = this.#operation.record.result;
+    if (runs >= backupLimits.attempts)
+      throw conflict(
+        `the leader changed during ${runs} attempts; see agent status, and run the command again`,
+      );
+    const lines = runs > 0 ? ["the leader changed; starting again"] : [];
+    await this.#operation.update({ runs: runs + 1 }, ...lines);
   }
 
   /** Runs the operation's work, whose failure becomes one more problem. Rejects only when the leadership ends. */

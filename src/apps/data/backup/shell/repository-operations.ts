@@ -4,7 +4,7 @@ import { randomUUID } from "node:crypto";
 import { conflict } from "../../../../cluster/records/core/service-error.ts";
 import type { OperationKind } from "../../../rollout/operations/core/records.ts";
 import type { RunningOperation } from "../../../rollout/operations/shell/runner.ts";
-import type { RemovalIntent, Report, SetupIntent, VerifyIntent } from "../core/operations.ts";
+import type { BackupResult, RemovalIntent, SetupIntent, VerifyIntent } from "../core/operations.ts";
 import { removableBackups } from "../core/removal.ts";
 import { statusOf } from "../core/status.ts";
 import type { SetupRequest } from "../core/views.ts";
@@ -13,10 +13,13 @@ import { type BackupLeader, leaderChanged } from "./leader.ts";
 import { RunningReport } from "./report.ts";
 import { checkSetup, setUp } from "./setup.ts";
 
-type Work<Request> = (request: Request, report: RunningReport, signal: AbortSignal) => Promise<void>;
+type Work<Request> = (
+  operation: RunningOperation<Request, BackupResult>,
+  report: RunningReport,
+) => Promise<void>;
 
 const subject = "the backup repository";
-const result: Report = { backups: [], problems: [] };
+const result: BackupResult = { backups: [], problems: [], runs: 0 };
 
 export class RepositoryOperations {
   readonly #leader: BackupLeader;
@@ -25,15 +28,16 @@ export class RepositoryOperations {
 
   constructor(leader: BackupLeader) {
     this.#leader = leader;
-    this.#handle<SetupIntent>("set-up-backups", ({ key }, report, signal) => {
-      const request = this.#setups.get(key);
+    this.#handle<SetupIntent>("set-up-backups", ({ record, signal }, report) => {
+      const request = this.#setups.get(record.request.key);
       if (!request) throw conflict(leaderChanged);
       return setUp(request, leader, report, signal);
     });
-    this.#handle<VerifyIntent>("verify", ({ readsAll }, report, signal) =>
-      new BackupRun(leader, report, signal).verify(readsAll),
-    );
-    this.#handle<RemovalIntent>("remove-backups", (...work) => this.#remove(...work));
+    this.#handle<VerifyIntent>("verify", async ({ record, signal }, report) => {
+      await report.countRun();
+      await new BackupRun(leader, report, signal).verify(record.request.readsAll);
+    });
+    this.#handle<RemovalIntent>("remove-backups", (operation, report) => this.#remove(operation, report));
   }
 
   /** This and the next two return the operation's ID. */
@@ -62,12 +66,10 @@ export class RepositoryOperations {
     const leader = this.#leader;
     leader.volumes.controller.operations.handle(
       kind,
-      async (operation: RunningOperation<Request, Report>) => {
-        const { record, signal } = operation;
+      async (operation: RunningOperation<Request, BackupResult>) => {
+        const { signal } = operation;
         const report = new RunningReport(operation, leader);
-        await report.run(() =>
-          leader.exclusively(report, () => work(record.request, report, signal), signal),
-        );
+        await report.run(() => leader.exclusively(report, () => work(operation, report), signal));
         await report.save();
         report.assertSucceeded();
       },
@@ -85,15 +87,26 @@ export class RepositoryOperations {
   }
 
   /** It checks again which backups may go, because a volume may have returned since the user confirmed them. */
-  async #remove(request: RemovalIntent, report: RunningReport, signal: AbortSignal): Promise<void> {
+  async #remove(
+    operation: RunningOperation<RemovalIntent, BackupResult>,
+    report: RunningReport,
+  ): Promise<void> {
     const leader = this.#leader;
+    const { signal } = operation;
+    const { request, result: earlier } = operation.record;
+    report.add(earlier.backups);
+    await report.countRun();
     const found = await leader.list(signal);
     const { catalog, wallMs } = leader.volumes.cluster;
     const existing = statusOf(catalog, wallMs).subjects.map(({ id }) => id);
     const removed = removableBackups(request.subject, found, existing).filter(({ snapshot }) =>
       request.snapshots.includes(snapshot),
     );
-    await new BackupRun(leader, report, signal).forget([...new Set(removed.map(({ snapshot }) => snapshot))]);
+    const run = new BackupRun(leader, report, signal);
+    await run.forget([...new Set(removed.map(({ snapshot }) => snapshot))]);
+    // Before the long part, so that the result lists them after a cancellation or a change of leader too.
     report.add(removed);
+    await report.save();
+    await run.prune();
   }
 }

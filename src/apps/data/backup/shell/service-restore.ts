@@ -50,8 +50,11 @@ export class ServiceRestore {
   /** Backups wait meanwhile, because they would save an empty or half-loaded database. */
   async finish(): Promise<void> {
     const leader = this.#leader;
-    const { show, signal } = this.#operation;
+    const { show, signal, stale, isFromSnapshot } = this.#operation;
+    // Such a record cannot prove that the data is untouched, so the services stay stopped.
+    if (isFromSnapshot) throw conflict(stale!);
     try {
+      if (stale) throw conflict(stale);
       await leader.exclusively({ begin: show }, () => this.#runPhases(), signal);
     } catch (error) {
       if (!(error instanceof ServiceError) || leader.volumes.signal.aborted) throw error;

@@ -95,6 +95,8 @@ interface BeginOptions {
   readonly inTurn?: boolean | undefined;
   readonly isFromPool?: boolean | undefined;
   readonly phase?: TaskPhase;
+  /** The new task's ID is higher than this. */
+  readonly lastId?: number;
 }
 
 /** Returns the volumes with their new task. */
@@ -103,11 +105,12 @@ export function begin(
   volumes: readonly Volume[],
   kind: TaskKind,
   to: string,
-  { inTurn = false, isFromPool = false, phase = "copying" }: BeginOptions = {},
+  { inTurn = false, isFromPool = false, phase = "copying", lastId = 0 }: BeginOptions = {},
 ): Volume[] {
   assertNoTask(volumes, kind);
   const { wallMs } = cluster;
-  const id = records.newGeneration([...new Set(volumes.map(({ owner }) => owner))], wallMs);
+  const owners = [...new Set(volumes.map(({ owner }) => owner))];
+  const id = records.newGeneration(owners, Math.max(wallMs, lastId + 1));
   const task: Task = {
     id,
     kind,
@@ -148,11 +151,12 @@ export interface Failure {
   readonly isInterrupted?: true;
 }
 
-/** The failure of a task that an earlier leader began. */
-export const interruption: Failure = {
-  problem: "the leader changed; the data is as it was, so run the command again",
-  isInterrupted: true,
-};
+/** The failure of a task that an earlier leader began. Only a removal changes data before its last transaction. */
+export function interruptionOf({ kind, phase }: Pick<Task, "kind" | "phase">): Failure {
+  const mayHaveDeleted = kind === "remove" && phase !== "stopping";
+  const effect = mayHaveDeleted ? "some of the data may already be deleted" : "the data is as it was";
+  return { problem: `the leader changed; ${effect}, so run the command again`, isInterrupted: true };
+}
 
 export function fail({ records, write }: Change, volumes: readonly Volume[], failure: Failure): void {
   const running = stillRunning(records, volumes);

@@ -39,15 +39,20 @@ export class Archives {
   /** Waits for the upload, and unpacks it into the staged directory. */
   async receive(task: RunningTask): Promise<readonly Volume[]> {
     const { hosts, clock } = this.#leader.modules;
+    task.signal.throwIfAborted();
     const unpacked = Promise.withResolvers<void>();
     this.#waiting.set(task.id, (tar) => {
       this.#waiting.delete(task.id);
       unpacked.resolve(hosts.import(task.staged(task.volumes[0]!), tar, task));
       return unpacked.promise;
     });
-    const timer = clock.at(Instant(clock.now() + uploadWaitMs), () => {
-      if (this.#waiting.delete(task.id)) unpacked.reject(conflict("no archive arrived within a minute"));
-    });
+    const giveUp = (reason: unknown): void => {
+      if (this.#waiting.delete(task.id)) unpacked.reject(reason);
+    };
+    const timer = clock.at(Instant(clock.now() + uploadWaitMs), () =>
+      giveUp(conflict("no archive arrived within a minute")),
+    );
+    task.signal.addEventListener("abort", () => giveUp(task.signal.reason));
     await unpacked.promise.finally(() => timer.cancel());
     return task.volumes;
   }

@@ -63,6 +63,8 @@ export class VolumeLeader {
   readonly untidy: Set<string> = new Set();
   readonly controller: Controller;
   readonly tasks: Set<OwnTask> = new Set();
+  /** Two commands that race for a volume must not get one ID, or the winner's operation could perform the loser's work. */
+  lastTaskId = 0;
 
   constructor(controller: Controller, modules: VolumeModules) {
     this.controller = controller;

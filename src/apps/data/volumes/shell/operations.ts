@@ -19,7 +19,7 @@ import {
 } from "../core/commands.ts";
 import { viewOf } from "../core/describe.ts";
 import { findVolume, isLive } from "../core/groups.ts";
-import { directoryAt, forget, interruption } from "../core/tasks.ts";
+import { directoryAt, forget, interruptionOf } from "../core/tasks.ts";
 import {
   type MoveRequest,
   noTask,
@@ -177,7 +177,8 @@ export class VolumeOperations {
     const { request, subject, result } = operation.record;
     await finishTask(operation, this.leader, (recorder) => {
       // Only the client has the archive.
-      if (request.kind === "import") throw conflict(interruption.problem);
+      if (request.kind === "import")
+        throw conflict(interruptionOf({ kind: "import", phase: "copying" }).problem);
       // The client has been told the host.
       const again =
         request.kind === "remove-volume" ? request : { ...request, to: request.to ?? result.task!.host };

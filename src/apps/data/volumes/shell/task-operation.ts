@@ -2,9 +2,9 @@
 
 import { conflict, ServiceError } from "../../../../cluster/records/core/service-error.ts";
 import type { RunningOperation } from "../../../rollout/operations/shell/runner.ts";
-import { isRunning, type Task, volumeId } from "../../../spec/model/volumes.ts";
+import { isRunning, type Task, type Volume, volumeId } from "../../../spec/model/volumes.ts";
 import { isLive } from "../core/groups.ts";
-import { interruption } from "../core/tasks.ts";
+import { interruptionOf, mustStayStopped } from "../core/tasks.ts";
 import type { TaskProgress, TaskStart } from "../core/views.ts";
 import type { VolumeLeader } from "./leader.ts";
 import { abandonTask, performTask, type TaskRecorder } from "./tasks.ts";
@@ -36,9 +36,11 @@ export async function finishTask(
     const { problem, isInterrupted } = recordedOutcome(task!, operation, leader);
     if (problem === null) return task!;
     try {
-      operation.signal.throwIfAborted();
-      if (!isInterrupted || attempts.length >= attemptsMax) throw conflict(problem);
-      await awaitSource(task!, operation, leader);
+      // An interrupted task keeps its problem after a cancellation too, because that says what has become of the data.
+      if (!isInterrupted) operation.signal.throwIfAborted();
+      if (!isInterrupted || operation.signal.aborted || attempts.length >= attemptsMax)
+        throw conflict(problem);
+      await prepareNextAttempt(task!, operation, leader);
       await record({ save, replaces: task });
     } catch (error) {
       // After a failure of the store or a change of leader, the procedure runs again.
@@ -48,28 +50,34 @@ export async function finishTask(
   }
 }
 
-/** The leader may have changed because the agent that has the data is restarting. */
-async function awaitSource(
-  { volumes }: TaskStart,
+async function prepareNextAttempt(
+  attempt: TaskStart,
   operation: RunningOperation<unknown, TaskProgress>,
   leader: VolumeLeader,
 ): Promise<void> {
-  const { catalog, now } = leader.cluster;
-  const volume = catalog.allVolumes().find((each) => volumeId(each) === volumes[0]);
-  if (volume?.task?.kind !== "move") return;
+  const volume = firstVolumeOf(attempt, leader);
+  // Then the transaction that records the next attempt ends this one.
+  if (!volume || mustStayStopped(volume)) return;
+  await abandonTask(leader, attempt);
+  if (volume.task?.kind !== "move") return;
+  // The leader may have changed because the agent that has the data is restarting.
+  const end = leader.cluster.now + restartMsMax;
   operation.show(`waiting for ${volume.host}`);
-  await operation.until(
-    () => isLive(volume.machine, leader.cluster) || leader.cluster.now > now + restartMsMax,
-  );
+  await operation.until(() => isLive(volume.machine, leader.cluster) || leader.cluster.now > end);
+}
+
+function firstVolumeOf({ volumes }: TaskStart, leader: VolumeLeader): Volume | undefined {
+  return leader.cluster.catalog.allVolumes().find((each) => volumeId(each) === volumes[0]);
 }
 
 /** What the records say about a task that is not being performed. One that still holds its volumes was interrupted. */
 function recordedOutcome(
-  { task: id, volumes }: TaskStart,
+  attempt: TaskStart,
   { record }: RunningOperation<unknown, TaskProgress>,
   leader: VolumeLeader,
 ): Pick<Task, "problem" | "isInterrupted"> {
-  const volume = leader.cluster.catalog.allVolumes().find((each) => volumeId(each) === volumes[0]);
+  const { task: id, volumes } = attempt;
+  const volume = firstVolumeOf(attempt, leader);
   if (!volume) {
     const isRemoval = record.kind === "remove" || record.kind === "remove-volume";
     return { problem: isRemoval ? null : `${volumes[0]} no longer exists; see agent events` };
@@ -80,5 +88,5 @@ function recordedOutcome(
     return {
       problem: `another task has started, so the result is unknown; see agent volume status ${volumes[0]}`,
     };
-  return isRunning(task) ? interruption : task;
+  return isRunning(task) ? interruptionOf(task) : task;
 }

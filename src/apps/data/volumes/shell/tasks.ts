@@ -31,7 +31,7 @@ import {
   type Change,
   type Failure,
   fail,
-  interruption,
+  interruptionOf,
   mustStayStopped,
   replacesData,
   volumeLimits,
@@ -75,7 +75,7 @@ export async function recordTask(
   const decide = (change: Change): TaskStart => {
     const { volumes: chosen, to, inTurn, isFromPool } = choose(change);
     interrupted = recorder?.replaces ? leftOver(leader, recorder.replaces) : [];
-    fail(change, interrupted, interruption);
+    if (interrupted[0]) fail(change, interrupted, interruptionOf(interrupted[0].task!));
     const volumes = chosen.map((volume) => change.records.current(volume) ?? volume);
     assertNoTask(volumes, kind);
     if (kind !== "remove" && kind !== "failover") assertNotPaused(volumes, change.cluster);
@@ -85,7 +85,8 @@ export async function recordTask(
       return startOf(request, volumes, to, change.cluster);
     }
     const phase = interrupted.some(mustStayStopped) ? "stopping" : "copying";
-    own.volumes = begin(change, volumes, kind, to, { inTurn, isFromPool, phase });
+    own.volumes = begin(change, volumes, kind, to, { inTurn, isFromPool, phase, lastId: leader.lastTaskId });
+    leader.lastTaskId = own.volumes[0]!.task!.id;
     const start = startOf(request, own.volumes, to, change.cluster);
     recorder?.save(change, start);
     return start;
@@ -237,7 +238,7 @@ function leftOver(leader: VolumeLeader, attempt: TaskStart): Volume[] {
 /** Ends an interrupted attempt that its operation does not repeat, which restarts the replicas. */
 export async function abandonTask(leader: VolumeLeader, attempt: TaskStart): Promise<void> {
   const volumes = leftOver(leader, attempt);
-  if (volumes.length > 0) await recordFailure(leader, volumes, interruption);
+  if (volumes.length > 0) await recordFailure(leader, volumes, interruptionOf(volumes[0]!.task!));
 }
 
 /**
@@ -259,7 +260,7 @@ export async function failAbandoned(leader: VolumeLeader): Promise<void> {
   for (const volumes of Map.groupBy(abandoned, ({ task, machine }) => `${task!.id} ${machine}`).values()) {
     const own = leader.findTask(volumeId(volumes[0]!), volumes[0]!.task!.id);
     if (own) leader.tasks.delete(own);
-    await recordFailure(leader, volumes, interruption);
+    await recordFailure(leader, volumes, interruptionOf(volumes[0]!.task!));
   }
 }
 

@@ -93,7 +93,7 @@ export class ProjectProcedures {
   register(): void {
     const { operations } = this.#controller;
     for (const kind of ["deploy", "rollback"] as const)
-      operations.handle(kind, (each: Rollouts) => this.#finishRollouts(each));
+      operations.handle(kind, (each: Rollouts) => this.#finishRollouts(each), { runsWhenStale: true });
     for (const kind of ["stop", "start"] as const)
       operations.handle(kind, (each: Switch) => this.#switchAll(each));
     operations.handle("remove", (each: Removal) => this.#remove(each));

@@ -4,9 +4,7 @@ import { type RecordKey, recordIn } from "../../../../cluster/records/core/recor
 import type { Grant } from "../../../../host/routes/core/access.ts";
 import type { Registry } from "../../../../units/core/registry.ts";
 
-/** Those that concern the backup repository as a whole. */
-export const repositoryKinds = ["set-up-backups", "verify", "remove-backups"] as const;
-export const backupKinds = ["backup", "restore", ...repositoryKinds] as const;
+export const backupKinds = ["backup", "restore", "set-up-backups", "verify", "remove-backups"] as const;
 
 export const operationKinds = [
   "deploy",

@@ -39,8 +39,10 @@ export interface RunningOperation<Request = unknown, Result = unknown> {
   readonly record: Operation<Request, Result>;
   /** Aborts when the operation is cancelled, or this agent stops leading. */
   readonly signal: AbortSignal;
-  /** Why its request may no longer be what the user wants. Only a deploy or a rollback runs then, because its rollouts go on anyway. */
+  /** Why its request may no longer be what the user wants. See `runsWhenStale`. */
   readonly stale: string | null;
+  /** The record comes from a store snapshot, so the hosts may be further than it says. */
+  readonly isFromSnapshot: boolean;
   /** Tells the clients what it does now. */
   show(step: string, bytes?: number | null): void;
   /** Adds changes of the result and lines of the log to `write`, at most once per write. Throws if the operation has ended. */
@@ -60,9 +62,14 @@ export interface RetryRule {
   need(operation: Operation): "due" | "blocked" | "obsolete";
 }
 
-interface Handler {
+export interface HandlerOptions {
+  readonly retry?: RetryRule;
+  /** The procedure has something to finish or undo then, and fails by itself. Otherwise a stale operation fails without it. */
+  readonly runsWhenStale?: boolean;
+}
+
+interface Handler extends HandlerOptions {
   readonly procedure: (operation: RunningOperation) => Promise<void>;
-  readonly retry: RetryRule | undefined;
 }
 
 type Progress = Pick<OperationSummary, "step" | "bytes">;
@@ -107,9 +114,9 @@ export class OperationRunner {
   handle<Request, Result>(
     kind: OperationKind,
     procedure: (operation: RunningOperation<Request, Result>) => Promise<void>,
-    retry?: RetryRule,
+    options: HandlerOptions = {},
   ): void {
-    this.#handlers.set(kind, { procedure: procedure as Handler["procedure"], retry });
+    this.#handlers.set(kind, { ...options, procedure: procedure as Handler["procedure"] });
     this.#reconcile();
   }
 
@@ -224,8 +231,8 @@ export class OperationRunner {
     const { id, kind } = operation;
     const reason = id < this.#firstOwnId && staleReason(operation, storeId, clock.wallMs());
     const stale = reason ? `${reason}; run the command again if it is still needed` : null;
-    const isRollout = kind === "deploy" || kind === "rollback";
-    let outcome: { error: unknown } | null = stale && !isRollout ? { error: conflict(stale) } : null;
+    const { runsWhenStale } = this.#handlers.get(kind)!;
+    let outcome: { error: unknown } | null = stale && !runsWhenStale ? { error: conflict(stale) } : null;
     while (!signal.aborted && isActive(this.find(id) ?? { state: "cancelled" })) {
       try {
         outcome ??= await this.#attempt(this.#handleOf(operation, run, stale), run);
@@ -307,6 +314,7 @@ export class OperationRunner {
       },
       signal,
       stale,
+      isFromSnapshot: first.storeId !== this.#modules.storeId,
       show: (step, bytes = null) => {
         if (run.progress?.step === step && run.progress.bytes === bytes) return;
         run.progress = { step, bytes };

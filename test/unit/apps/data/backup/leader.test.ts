@@ -195,6 +195,44 @@ test("a deletion of backups can be cancelled while it waits", options, async (t)
   t.same((await done(backup)).problems, []);
 });
 
+test("a queued restore can be cancelled, and a stale one starts its services again", options, async (t) => {
+  const { world, lead, done, setup, hooks, started, reach } = await clusterOf(t, await initializedRestic(t));
+  await world.deploy(
+    spec("db", "good", { volumes: [mount("a")] }),
+    spec("web", "good", { dependsOn: ["db"] }),
+  );
+  await world.deploy(spec("files", "good", { volumes: [mount("a")] }));
+  const backups = lead();
+  await done(backups.setUp(setup));
+  await done(backups.run());
+  const find = (id) => world.controller().operations.find(id);
+  let fills = 0;
+  hooks.beforeRestore = (_call, signal) => {
+    fills++;
+    return once(signal, "abort").then(() => signal.throwIfAborted());
+  };
+  const first = await started(backups.restoreService({ service: "db" }));
+  await reach("the host restores db", () => fills === 1);
+
+  const to = world
+    .cluster()
+    .catalog.allVolumes()
+    .find(({ owner }) => owner === "db").host;
+  const second = await done(backups.restore("files/a", { to }));
+  await started(world.controller().operations.cancel(second.operation));
+  await reach("the second restore has ended", () => find(second.operation).finishedAt !== null);
+  t.same([find(second.operation).state, fills], ["cancelled", 1]);
+
+  const wallMs = world.clock.wallMs.bind(world.clock);
+  world.clock.wallMs = () => wallMs() + 25 * 3_600_000;
+  await world.replaceLeader();
+  lead();
+  await reach("the first restore has ended", () => find(first.operation).finishedAt !== null);
+  t.match(find(first.operation), { state: "failed", problem: /more than a day/ });
+  await world.pass(60_000);
+  t.ok(world.hostsOf("db") && world.hostsOf("web"), "the services run on their untouched data");
+});
+
 test("runs and restores", options, async (t) => {
   const { world, lead, done, setup, hooks, restic, env, access } = await clusterOf(
     t,

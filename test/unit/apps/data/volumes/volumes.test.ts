@@ -1,9 +1,11 @@
 /** Volumes under the real controller and tasks, one scenario each. Random faults are the simulator's job (test/simulation/cluster/volumes.ts). */
+import { once } from "node:events";
 import { Readable } from "node:stream";
 import { test } from "tap";
 import { planRestore } from "../../../../../src/apps/data/backup/core/restore.ts";
 import { recordReplacement } from "../../../../../src/apps/data/volumes/shell/replacement.ts";
 import { performTask } from "../../../../../src/apps/data/volumes/shell/tasks.ts";
+import { sleep } from "../../../../../src/base/sleep.ts";
 import { servicesWorld, spec } from "../../../../support/services-world.ts";
 
 const offer = { features: ["overlay", "systemd", "volumes"] };
@@ -68,6 +70,57 @@ test("scaling down does not prefer a healthy replica on another volume", async (
   await world.addHost("h1", { offer });
   await world.pass();
   isOn(t, world, "h1");
+});
+
+test("of two commands that race for a volume, only the accepted one is performed", async (t) => {
+  const world = await worldWithDb(t);
+  // A write takes 10 ms. The reset's first write conflicts, so it decides again in the millisecond in which the move does.
+  const txn = world.kv.txn.bind(world.kv);
+  let isFirst = true;
+  world.kv.txn = async (...request) => {
+    const conflicts = isFirst;
+    isFirst = false;
+    if (conflicts) return { succeeded: false };
+    await sleep(world.clock, 10);
+    return txn(...request);
+  };
+  const move = sleep(world.clock, 51).then(() => world.volumes().move("db/data", { to: "h2" }));
+  const outcomes = Promise.allSettled([move, world.volumes().reset("db/data", {})]);
+  await world.pass(200, 1);
+  await world.pass(15_000);
+  t.match(await outcomes, [
+    { status: "fulfilled" },
+    { reason: { message: /the move of db\/data is still running/ } },
+  ]);
+  isOn(t, world, "h2");
+  t.equal(world.volumes().leader.tasks.size, 0);
+});
+
+test("an import that waits for its archive can be cancelled", async (t) => {
+  const world = await worldWithDb(t);
+  const { operation } = await world.volume("import", "db/data", {});
+  await Promise.all([world.controller().operations.cancel(operation), world.pass(2000)]);
+  t.equal(world.controller().operations.find(operation).state, "cancelled");
+  isOn(t, world, "h1");
+});
+
+test("a removal that is cancelled and interrupted does not claim that the data is intact", async (t) => {
+  const world = await worldWithDb(t);
+  await world.call("remove", "db");
+  await world.pass(10_000);
+  world.volumeHosts.delete = (_directory, _state, signal) =>
+    once(signal, "abort").then(() => signal.throwIfAborted());
+  const { operation } = await world.volume("remove", "db/data", {
+    confirm: "db/data",
+    copy: null,
+    forget: false,
+  });
+  await Promise.all([world.controller().operations.cancel(operation), world.pass(100)]);
+  await world.replaceLeader();
+  await world.pass(10_000);
+  const problem = /some of the data may already be deleted/;
+  t.match(world.controller().operations.find(operation), { state: "cancelled", problem });
+  t.match((await world.volume("list")).volumes, [{ task: { problem } }]);
 });
 
 test("a move copies what the replica writes while it stops", async (t) => {

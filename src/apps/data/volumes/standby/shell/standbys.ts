@@ -52,7 +52,12 @@ export class Standbys {
       leader.controller.operations.handle(
         kind,
         async (operation: ChangeOperation) => changesOf(operation.record.subject)?.perform(kind, operation),
-        { pauses: changePauses[kind], need: ({ subject }) => changesOf(subject)?.need(kind) ?? "obsolete" },
+        {
+          retry: {
+            pauses: changePauses[kind],
+            need: ({ subject }) => changesOf(subject)?.need(kind) ?? "obsolete",
+          },
+        },
       );
   }
 
