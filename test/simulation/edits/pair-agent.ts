@@ -128,7 +128,11 @@ export class PairAgent {
     if (this.#isConfirming) return;
     this.#isConfirming = true;
     const step = () => {
-      if (this.#host.isReachable) this.pairs?.confirmed(this.clock.now() + this.#host.fenceMs);
+      if (this.#host.isReachable) {
+        // As in src/units/shell/confirmations.ts, a confirmation counts only after the registry that came with it.
+        this.follow();
+        this.pairs?.confirmed(this.clock.now() + this.#host.fenceMs);
+      }
       this.clock.at(this.clock.now() + this.#host.fenceMs / 3, step);
     };
     step();

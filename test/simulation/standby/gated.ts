@@ -191,7 +191,8 @@ export class GatedProject {
       db.directories[0].rows.push(row);
       // Without the gate, a response passes at once.
       if (!this.project.catalog.isSynchronous("shop")) {
-        this.answered.push(row);
+        // After a stopped clock, a replaced primary runs for the rest of its grant, and only the gate would keep it from answering.
+        if (host.id === record.primary) this.answered.push(row);
         continue;
       }
       host.agent.pairs?.confirmWrites({ project: "shop", subvolume, isBypass: this.hasWebSocket }).then(
