@@ -197,5 +197,6 @@ test("the generator finds a broken protocol", async (t) => {
 test("random faults break neither rule", async (t) => {
   const root = t.testdir();
   const seeds = Array.from({ length: repetitions(40) }, (_, index) => index + 1);
-  for (const seed of [...seeds, 115, 126]) await t.resolves(runFailoverSequence(seed, root), `seed ${seed}`);
+  for (const seed of [...seeds, 115, 126, 1058, 1101])
+    await t.resolves(runFailoverSequence(seed, root), `seed ${seed}`);
 });

@@ -720,8 +720,8 @@ test("a drill runs on the standby, also after a change of leader, and leaves not
 
 test("random edits and faults", async (t) => {
   const root = t.testdir();
-  for (let seed = 1; seed <= repetitions(60); seed++)
-    await t.resolves(runSequence(seed, root), `seed ${seed}`);
+  const seeds = Array.from({ length: repetitions(60) }, (_, index) => index + 1);
+  for (const seed of [...seeds, 1015, 1032]) await t.resolves(runSequence(seed, root), `seed ${seed}`);
 });
 
 test("a project whose only data is in an image's VOLUME gets its standby, and keeps the data", async (t) => {

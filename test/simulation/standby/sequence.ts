@@ -38,6 +38,7 @@ async function takeSteps(project: Project, random): Promise<void> {
         pick(world.hosts).id,
     );
   let file: File = { line: pick(lines) };
+  let lastRelease = 3;
   const deploy = (changes: Partial<File>, options = {}) => {
     file = { ...file, ...changes };
     return project.deploy(file, options);
@@ -120,7 +121,10 @@ async function takeSteps(project: Project, random): Promise<void> {
       if (!standby) return;
       project.note(`${project.standby.name} cannot get the next images`);
       world.lacksImages.add(standby);
-      await deploy({ release: 4 + random.below(3) });
+      // The simulated host loses the images that it has too, which no check can foresee. So the release must bring new ones.
+      lastRelease += 1 + random.below(3);
+      const refusal = await deploy({ release: lastRelease });
+      if (typeof refusal === "string") world.lacksImages.delete(standby);
       await project.pass(pick([3000, 30_000]));
       await assertSurvives(project);
       world.lacksImages.delete(standby);
