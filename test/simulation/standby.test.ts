@@ -41,6 +41,24 @@ test("a lost primary is replaced, another standby is made, and the loss is repor
   }
 });
 
+test("a project moves back to a former primary that cannot apply the difference to its own snapshot", async (t) => {
+  const project = await started(t);
+  const { world, primary } = project;
+  await fault(project, "power loss", primary, 60_000);
+  await project.pass(120_000);
+  t.not(project.standby, primary, "a third host is the standby");
+  world.pools.rejectsDifferences.add(primary.id);
+  const { sendSnapshot } = world.volumes.leader.modules.hosts;
+  world.volumes.leader.modules.hosts.sendSnapshot = async (request, transfer) => {
+    await sendSnapshot(request, transfer);
+    world.pools.rejectsDifferences.delete(request.to);
+  };
+  await project.command("move", () => world.volumes.move("db.shop/db", { to: primary.name }));
+  await project.pass(30_000);
+  t.same(project.writingHosts, [primary.name]);
+  project.assertAllKept();
+});
+
 test("a second failover leaves the problem of the first", async (t) => {
   const project = await started(t);
   for (const count of [1, 2]) {

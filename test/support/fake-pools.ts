@@ -21,6 +21,8 @@ export class FakePools {
   readonly pools = new Map<string, Pool>();
   /** No snapshot reaches these machines. */
   readonly failing = new Set<string>();
+  /** Only whole snapshots reach these machines. */
+  readonly rejectsDifferences = new Set<string>();
   /** By machine, the share of each pool that is free. */
   readonly free = new Map<string, number>();
   /** Until the pool is mounted again. */
@@ -203,6 +205,7 @@ export class FakePools {
         await this.transfers;
         await on(to, () => {
           if (this.failing.has(to) || (parent && !has(to, parent))) throw failure("the transfer failed");
+          if (parent && this.rejectsDifferences.has(to)) throw failure("clone: did not find source subvol");
           if (standbyIn(this.#ports.registryOf(to), project)?.primary === to)
             throw failure("it is the primary");
           this.#open(to, project).snapshots.set(snapshot, directories);

@@ -28,6 +28,16 @@ const failuresBeforeFullCopy = 4;
 /** `prepare` also allocates the blocks that an image has lost. */
 const prepareMs = 3_600_000;
 
+interface Sending {
+  readonly from: string;
+  readonly to: string;
+  readonly snapshot: string;
+  /** The newest snapshot that both hosts have. */
+  readonly parent: string | null;
+  /** The parent is from before the project last changed hosts or was restored. */
+  readonly isBaseOlder: boolean;
+}
+
 /** The store knows neither the generation that the target has, nor the writes that only it has. */
 export class LaterDataError extends ServiceError {}
 
@@ -44,7 +54,8 @@ export class Rounds {
   readonly #pins = new Set<{ readonly name: string }>();
   /** By target, the last snapshot that it has received. */
   readonly #bases = new Map<string, string>();
-  #failures = 0;
+  /** By target, the transfers that have failed in a row. */
+  readonly #failures = new Map<string, number>();
 
   constructor(project: string, leader: VolumeLeader) {
     this.#project = project;
@@ -115,12 +126,9 @@ export class Rounds {
   /** Resolves with the snapshot that `to` has on disk. It has every write from before the call. Null while there is no data. */
   copy(to: string, transfer: Transfer): Promise<string | null> {
     return this.#queue.run(async () => {
-      const { hosts } = this.#leader.modules;
-      const [{ primary: from, subvolume: recorded }, project, { signal }] = [
-        this.record,
-        this.#project,
-        transfer,
-      ];
+      const project = this.#project;
+      const { primary: from, subvolume: recorded } = this.record;
+      const { signal } = transfer;
       const target = await this.prepare(to, signal);
       const source = await this.snapshot(signal);
       const { name: snapshot, subvolume = 0 } = newestOf(source) ?? {};
@@ -132,16 +140,11 @@ export class Rounds {
       if (subvolume > recorded) throw conflict("the primary has changed meanwhile; try again");
       if (snapshot === undefined || subvolume < recorded) return null;
       const common = sortedSnapshots(source.snapshots.filter((name) => target.snapshots.includes(name)));
-      const parent =
-        this.#failures % failuresBeforeFullCopy === failuresBeforeFullCopy - 1
-          ? undefined
-          : common.at(-1)?.name;
-      if (!target.snapshots.includes(snapshot))
-        await this.pinning([snapshot, parent ?? snapshot], async () => {
-          this.#failures++;
-          await hosts.sendSnapshot({ project, from, to, snapshot, parent: parent ?? null }, transfer);
-          this.#failures = 0;
-        });
+      const base = common.at(-1);
+      if (!target.snapshots.includes(snapshot)) {
+        const isBaseOlder = base !== undefined && base.subvolume < subvolume;
+        await this.#send({ from, to, snapshot, parent: base?.name ?? null, isBaseOlder }, transfer);
+      }
       this.#bases.set(to, snapshot);
       const confirmation = { project, snapshot, uptimeMs: target.uptimeMs };
       const report = await this.#request(to, "pool-confirm", confirmation, signal);
@@ -149,6 +152,26 @@ export class Rounds {
       if (report.snapshots.includes(snapshot) && newestOf(report)?.subvolume === subvolume) return snapshot;
       throw conflict("the standby does not report the snapshot that it has received");
     }, to);
+  }
+
+  /** Step 3. It sends the whole snapshot if the difference seems unusable. */
+  async #send({ isBaseOlder, ...request }: Sending, transfer: Transfer): Promise<void> {
+    const { to, snapshot, parent: base } = request;
+    const send = (parent: string | null): Promise<void> =>
+      this.pinning([snapshot, parent ?? snapshot], () =>
+        this.#leader.modules.hosts.sendSnapshot({ ...request, project: this.#project, parent }, transfer),
+      );
+    const attempt = (this.#failures.get(to) ?? 0) + 1;
+    this.#failures.set(to, attempt);
+    const parent = attempt % failuresBeforeFullCopy === 0 ? null : base;
+    try {
+      await send(parent);
+    } catch (error) {
+      // A former primary has created that base itself, and btrfs-progs 6.2 finds the source of a reflink only in a received snapshot.
+      if (!isBaseOlder || parent === null || transfer.signal.aborted) throw error;
+      await send(null);
+    }
+    this.#failures.delete(to);
   }
 
   /** Keeps the snapshots from being deleted meanwhile. */

@@ -52,8 +52,10 @@ export function waysPastGate(project: string, catalog: Catalog): string[] {
 /** Why a failover has to wait for the agent TTL. A fast one cannot tell a short blackout from a power cut, so it must lose no answered request. */
 export function fastFailoverObstacle(project: string, catalog: Catalog): string | null {
   const record = catalog.standby(project);
-  const { replication } = settingOf(specsOf(project, catalog)) ?? {};
-  if (!record || replication === undefined) return "it was last deployed by an earlier release";
+  const setting = settingOf(specsOf(project, catalog));
+  if (!record || !setting) return "no release with a standby is live";
+  const { replication } = setting;
+  if (replication === undefined) return "it was last deployed by an earlier version of Argosy";
   if (replication === "async") return "it has Replication: async";
   if (!wantsGate(project, catalog)) return "no route waits for the standby";
   const [way] = waysPastGate(project, catalog);
