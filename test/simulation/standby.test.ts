@@ -59,6 +59,15 @@ test("a project moves back to a former primary that cannot apply the difference 
   project.assertAllKept();
 });
 
+test("a drained standby runs the project after a failover, if no other host can", async (t) => {
+  const project = await started(t);
+  const { world, primary, standby } = project;
+  for (const host of world.hosts) if (host !== primary) await project.drain(host);
+  await fault(project, "power loss", primary);
+  await project.pass(60_000);
+  t.same(project.writingHosts, [standby.name]);
+});
+
 test("a second failover leaves the problem of the first", async (t) => {
   const project = await started(t);
   for (const count of [1, 2]) {
@@ -739,7 +748,7 @@ test("a drill runs on the standby, also after a change of leader, and leaves not
 test("random edits and faults", async (t) => {
   const root = t.testdir();
   const seeds = Array.from({ length: repetitions(60) }, (_, index) => index + 1);
-  for (const seed of [...seeds, 1015, 1032]) await t.resolves(runSequence(seed, root), `seed ${seed}`);
+  for (const seed of [...seeds, 1015, 1032, 1220]) await t.resolves(runSequence(seed, root), `seed ${seed}`);
 });
 
 test("a project whose only data is in an image's VOLUME gets its standby, and keeps the data", async (t) => {

@@ -355,7 +355,9 @@ export function isOpen(machine: PlacedMachine): boolean {
 /** A machine that an operator has drained still takes the replicas that can run nowhere else, as after its reboot. */
 export function keeps(machine: PlacedMachine, { unit }: PlacedUnit): boolean {
   const { replica, machineId, lost } = unit!.requirements;
-  return isDrained(machine) && replica !== null && machineId === machine.id && lost === "wait";
+  if (!isDrained(machine) || replica === null || machineId !== machine.id) return false;
+  // A replica with a standby does not wait for a lost host, but it too can run only where its data is.
+  return lost === "wait" || replica.leased === true;
 }
 
 export function isDrained({ condition, metadata }: PlacedMachine): boolean {
