@@ -5,7 +5,7 @@ test("metrics and debug variables need no file descriptor", async (t) => {
   const from = (path) => `from "${import.meta.resolve(`../../../../src/${path}.ts`)}"`;
   const program = `import { openSync, writeSync } from "node:fs";
     import { debugVars } ${from("store/api/ops/debug-vars")};
-    import { MetricRegistry } ${from("store/api/ops/metric-registry")};
+    import { MetricRegistry } ${from("host/metrics/metric-registry")};
     import { processMetrics } ${from("store/api/ops/process-metrics")};
     import { systemClock } ${from("host/clock")};
     const registry = new MetricRegistry();
