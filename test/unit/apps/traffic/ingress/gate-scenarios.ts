@@ -231,7 +231,9 @@ test("an upgraded connection is a bypass for as long as it is open, also in an o
   await confirmed(t, opened);
   await world.serve(routes);
   view.setStandby({ primary: "h2", failoverTime });
-  t.match(await nextCall(), { primary: "h2", isBypass: true });
+  // The proxy reports the connection every two seconds, so the old primary may have been called again during the reload.
+  const call = await until("the new primary is called", () => calls.find(({ primary }) => primary === "h2"));
+  t.match(call, { isBypass: true });
   socket.close();
 });
 
