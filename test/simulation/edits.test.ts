@@ -102,6 +102,11 @@ const regressions: Record<string, (Command | Step)[]> = {
     deploy(web),
     deploy({ ...web, mounts: [] }, { ...migrate, mounts: web.mounts }),
   ],
+  "a deploy that starts a stopped service does not hand its volume to one without replicas": [
+    deploy({ ...web, mounts: [], replicas: 0 }, cron),
+    project("stop"),
+    deploy({ ...web, replicas: 0 }, { ...cron, mounts: [] }),
+  ],
   "a rollback does not hand a volume to a stopped service": [
     deploy(web, idle),
     deploy({ ...web, mounts: [] }, { ...idle, mounts: web.mounts }),

@@ -136,7 +136,9 @@ function lossesOfService(spec: ServiceSpec, change: Change, placement: Placement
     if (next.some(hasData)) return !isCovered(use, after, catalog);
     if (use.volume?.imported && change.returnsToPaths) return true;
     if (use.readOnly) return isMounted(use, change, placement);
-    return !next.some((each) => haveSameTarget(each, use)) && isHandedOver(use, change, placement);
+    if (next.some((each) => haveSameTarget(each, use))) return false;
+    // A stopped service that the command starts would serve without the data, just as a running one.
+    return isHandedOver({ ...use, isServing: use.isServing || isServing(spec) }, change, placement);
   };
   return [
     ...present.filter((use) => !isKept(use)).map((use) => lossOf(use, placement)),
@@ -377,7 +379,7 @@ function usesIn(spec: ServiceSpec, slot: number, placement: Placement): Use[] {
       const volume = data?.directory;
       const use = {
         service: spec.name,
-        isServing: spec.mode === "service" && spec.replicas !== 0,
+        isServing: isServing(spec),
         slot,
         source,
         target,
@@ -388,6 +390,10 @@ function usesIn(spec: ServiceSpec, slot: number, placement: Placement): Use[] {
       if (volume) return { ...use, machine: volume.hasData ? volume.machine : undefined };
       return { ...use, machine: paths.includes(mount) ? pathHost : undefined };
     });
+}
+
+function isServing({ mode, replicas }: ServiceSpec): boolean {
+  return mode === "service" && replicas !== 0;
 }
 
 function pathHostsOf(service: string, catalog: Catalog): Readonly<Record<number, string>> {
