@@ -51,7 +51,7 @@ volumes:
 `;
 
 /** An `agent exec` can get another AppArmor profile than the main process, so both run this. */
-const probe = `grep NoNewPrivs /proc/self/status; sleep 999 & kill $! && echo signalled; wget -qO- http://web; cat /run/secrets/motto`;
+const probe = `grep NoNewPrivs /proc/self/status; sleep 999 & kill $! && echo signalled; wget -qO- http://notes; cat /run/secrets/motto`;
 const probeOutput = /NoNewPrivs:\s+1\n.*signalled\n.*Welcome to nginx!\n.*festina lente/;
 
 const hardenedFile = `services:
@@ -181,22 +181,26 @@ export function quickStartSteps({ security, runtime }: Variant, world: World): S
     t.match(await agent("exec web -- env"), /^VERSION=2$/m);
   });
 
-  steps.add("a container with no-new-privileges forks, signals, connects and stops", async (t) => {
-    const log = () => guest.run("journalctl --sync; journalctl -o cat -u 'hardened@*'");
-    await agent("secret create motto", "festina lente\n");
-    await deploy("hardened", hardenedFile);
-    await eventually("the main process has run the probe", async () => /probed$/m.test(await log()));
-    t.match(await log(), probeOutput);
-    t.match(await agent(`exec hardened -- sh -c '${probe}'`), probeOutput);
-    t.match(await agent("exec --tty hardened -- tty"), "/dev/pts/");
-    t.match(await agent("exec hardened -- cat /proc/self/attr/current"), containerLabels[security]);
-    await agent("service remove hardened");
-    await eventually(
-      "the container has stopped",
-      async () => (await guest.exec("pgrep -fx 'sleep 9999'")).code === 1,
-    );
-    t.match(await log(), /^terminated$/m);
-  });
+  steps.add(
+    "a container with no-new-privileges forks, signals, connects and stops",
+    { needs: [route] },
+    async (t) => {
+      const log = () => guest.run("journalctl --sync; journalctl -o cat -u 'hardened@*'");
+      await agent("secret create motto", "festina lente\n");
+      await deploy("hardened", hardenedFile);
+      await eventually("the main process has run the probe", async () => /probed$/m.test(await log()));
+      t.match(await log(), probeOutput);
+      t.match(await agent(`exec hardened -- sh -c '${probe}'`), probeOutput);
+      t.match(await agent("exec --tty hardened -- tty"), "/dev/pts/");
+      t.match(await agent("exec hardened -- cat /proc/self/attr/current"), containerLabels[security]);
+      await agent("service remove hardened");
+      await eventually(
+        "the container has stopped",
+        async () => (await guest.exec("pgrep -fx 'sleep 9999'")).code === 1,
+      );
+      t.match(await log(), /^terminated$/m);
+    },
+  );
 
   const restore = steps.add(
     "a volume is backed up and restored with restic's image",
