@@ -387,7 +387,7 @@ test("a unit that is loaded again before its first state arrives is started agai
   ]);
 });
 
-test("so is one that vanishes while it is loaded again", async (t) => {
+test("a unit that vanishes while it is loaded again is started again", async (t) => {
   const b = bench("run");
   b.wants({ name: "a.service" });
   b.step({ type: "done", unit: "a.service", task: "load" });
